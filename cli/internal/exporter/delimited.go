@@ -84,7 +84,7 @@ func (w *delimited) separate(i int) {
 
 // field writes a value, in quotes where it needs them.
 func (w *delimited) field(value []byte) {
-	if len(value) > 0 && string(value) != w.null && value[0] != ' ' && value[len(value)-1] != ' ' && bytes.IndexByte(value, w.delimiter) < 0 && !bytes.ContainsAny(value, "\"\r\n") {
+	if len(value) > 0 && !w.mistaken(value) && value[0] != ' ' && value[len(value)-1] != ' ' && bytes.IndexByte(value, w.delimiter) < 0 && !bytes.ContainsAny(value, "\"\r\n") {
 		w.line = append(w.line, value...)
 		return
 	}
@@ -98,6 +98,11 @@ func (w *delimited) field(value []byte) {
 		value = value[at+1:]
 	}
 	w.line = append(append(w.line, value...), '"')
+}
+
+// mistaken reports whether a reader may take a value without quotes for NULL or, where no delimiter shows which one the file has, for several values.
+func (w *delimited) mistaken(value []byte) bool {
+	return string(value) == w.null || string(value) == `\N` || string(value) == "NULL" || len(w.columns) == 1 && bytes.ContainsAny(value, ",;\t|")
 }
 
 func (w *delimited) end() error {

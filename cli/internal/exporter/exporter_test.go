@@ -168,3 +168,13 @@ func TestFormatOf(t *testing.T) {
 		}
 	}
 }
+
+// TestQuotesForReaders has texts that kalam import would take for NULL, or for several columns, without quotes.
+func TestQuotesForReaders(t *testing.T) {
+	for text, columns := range map[string]int{`\N`: 2, "NULL": 2, "a;b": 1, "a|b": 1, "a,b": 1} {
+		w := &delimited{columns: make([]column, columns), delimiter: '\t'}
+		if w.field([]byte(text)); string(w.line) != `"`+text+`"` {
+			t.Errorf("%s among %d columns is written as %s", text, columns, w.line)
+		}
+	}
+}
