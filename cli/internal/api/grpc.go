@@ -102,6 +102,9 @@ func (f *frames) ended(err error) error {
 			return &Error{Code: status, Message: text}
 		}
 	}
+	if errors.Is(err, context.Canceled) { // by the caller: the server is not to blame
+		return err
+	}
 	if f.resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s answers %s, and not as KalamDB does: is it another program?", f.resp.Request.URL.Host, f.resp.Status)
 	}
