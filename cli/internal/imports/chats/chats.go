@@ -61,7 +61,7 @@ func (s *Source) Notes() []string {
 	if s.left == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%d messages of branches that were given up, by editing a question or asking again, are left out.", s.left)}
+	return []string{"Left out: " + table.Count(s.left, "message", "messages") + " of branches that were given up, by editing a question or asking again."}
 }
 
 // Close implements table.Source.

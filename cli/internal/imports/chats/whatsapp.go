@@ -16,7 +16,7 @@ import (
 )
 
 // Each line of a chat begins with its time, in the form of the phone's country: "[31.12.25, 10:00:05] Name: …" on an iPhone, "12/31/25, 10:00 PM - Name: …" on Android,
-// "2025. 12. 31. 오후 10:00 - Name: …" in Korea, and "22:00, 31/12/2025 - Name: …" in Vietnam.
+// "2025. 12. 31. 오후 10:00 - Name: …" in Korea, and "22:00, 31/12/2025 - Name: …" in Vietnam. What is copied from WhatsApp Web has "[10:00 PM, 12/31/2025] Name: …".
 const (
 	whatsAppDate  = `(?P<first>\d{1,4})(?: ?[./-] ?|年)(?P<second>\d{1,2})(?: ?[./-] ?|月)(?P<third>\d{1,4})[日.]?`
 	whatsAppClock = `(?P<clock>\d{1,2}(?:[:.]| h )\d{2}(?:(?:[:.]| min )\d{2}(?: s)?)?)`
@@ -25,7 +25,7 @@ const (
 
 var whatsAppLines = []*regexp.Regexp{
 	regexp.MustCompile(`^\[?(?:AP )?` + whatsAppDate + `(?P<before>[^\d\[\]:]{1,14}?)` + whatsAppClock + whatsAppEnd),
-	regexp.MustCompile(`^\[?` + whatsAppClock + `,? ` + whatsAppDate + whatsAppEnd),
+	regexp.MustCompile(`^\[?` + whatsAppClock + `(?P<before> ?[AaPp]\.? ?[Mm]\.?)?,? ` + whatsAppDate + whatsAppEnd),
 }
 
 // stampMax is how much of a line its time may take.

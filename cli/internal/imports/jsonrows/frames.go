@@ -50,7 +50,7 @@ func frame(document []byte) (next func() ([]byte, int, error), what string) {
 		return turned(keys, parts), "JSON, a column after the other"
 	case numbered && counted(keys):
 		return each(parts, func(i int) []byte { return []byte(parts[i].Raw) }), "JSON, rows by their numbers"
-	case numbered || len(parts) >= few:
+	case numbered || len(parts) >= few || len(keys) == 2 && ids(keys[0], keys[1]):
 		return each(parts, func(i int) []byte { return with("key", keys[i], parts[i].Raw) }), "JSON, rows by their keys"
 	}
 	return nil, ""
@@ -101,6 +101,12 @@ func alike(a, b gjson.Result) bool {
 		return true
 	})
 	return total == 0 || both > 0 && 2*both >= min(total, len(have))
+}
+
+// ids reports whether two keys differ in the numbers at their ends only, as u1 and u2 do.
+func ids(a, b string) bool {
+	stem := strings.TrimRight(a, "0123456789")
+	return stem != a && strings.HasPrefix(b, stem) && isNumber(b[len(stem):])
 }
 
 func isNumber(key string) bool { return key != "" && strings.Trim(key, "0123456789") == "" }

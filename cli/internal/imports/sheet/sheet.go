@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/layout"
+	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
 )
 
 // textsMax bounds the texts that cells share, which are kept in memory.
@@ -135,10 +136,10 @@ func (s *Source) Format() string { return "xlsx, sheet " + s.name }
 func (s *Source) Notes() []string {
 	out := s.Source.Notes()
 	if s.rows.hidden > 0 {
-		out = append(out[:len(out):len(out)], fmt.Sprintf("%d rows are hidden in the sheet. They are imported, too.", s.rows.hidden))
+		out = append(out[:len(out):len(out)], table.Count(s.rows.hidden, "row is", "rows are")+" hidden in the sheet, and imported too.")
 	}
 	if s.rows.uncounted > 0 {
-		out = append(out[:len(out):len(out)], fmt.Sprintf("%d formulas have no result in the file: NULL. Save it with a spreadsheet program.", s.rows.uncounted))
+		out = append(out[:len(out):len(out)], table.Count(s.rows.uncounted, "formula has", "formulas have")+" no result in the file: NULL. Save it with a spreadsheet program.")
 	}
 	return out
 }

@@ -113,3 +113,11 @@ func Shorten(text string) string {
 	}
 	return fmt.Sprintf("%q", text)
 }
+
+// Count writes a number with the words for one or for many: "1 row has", "2 rows have".
+func Count(n int, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
