@@ -70,6 +70,9 @@ func (im *Import) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if im.State.Keep && im.State.Rows > 0 {
+		return im.State.Save()
+	}
 	return im.State.Forget()
 }
 
@@ -81,12 +84,12 @@ func (im *Import) skip(b *builder) error {
 			return err
 		}
 		if err != nil {
-			return fmt.Errorf("the file has only %d rows, but an earlier import of it has stored %d: --restart imports it from its beginning", n, im.State.Rows)
+			return fmt.Errorf("the file has only %s, but an earlier import of it has stored %d: --restart imports it from its beginning", table.Count(int(n), "row", "rows"), im.State.Rows)
 		}
 		b.sum = add(b.sum, sumOf(r))
 	}
 	if b.sum != im.State.Sum {
-		return fmt.Errorf("the first %d rows of the file are stored, but they have changed since: --restart imports it from its beginning", im.State.Rows)
+		return fmt.Errorf("the file has changed within the %s that an earlier import has stored: --restart imports it from its beginning", table.Count(int(im.State.Rows), "row", "rows"))
 	}
 	return nil
 }

@@ -22,6 +22,8 @@ type State struct {
 	Made bool `json:"made,omitempty"`
 	// Ahead counts rows that are stored behind one that was refused, by their checksums.
 	Ahead map[uint64]int `json:"ahead,omitempty"`
+	// Keep: it stays when all rows are stored, as other files of the same command are still to come.
+	Keep bool `json:"-"`
 
 	path string
 }
@@ -69,7 +71,7 @@ func (s *State) Save() error {
 
 // Forget removes the state.
 func (s *State) Forget() error {
-	*s = State{path: s.path}
+	*s = State{path: s.path, Keep: s.Keep}
 	if err := os.Remove(s.path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
