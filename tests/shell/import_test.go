@@ -46,7 +46,7 @@ func TestImport(t *testing.T) {
 	write("15000")
 	kalam("10,000 rows imported into app.orders", 0, "import", file, "--yes")
 	kalam("25000|24999|1234.99|2025-12-31|=9999\n", 0, "-At", "-c", `SELECT count(DISTINCT id), max(id), max("Preis"), min("Tag"), max("Text") FROM orders`)
-	kalam("1 rows imported into app.messages", 0, "import", "-t", "messages", "--column", "x=", "--yes", notes(t))
+	kalam("1 row imported into app.messages", 0, "import", "-t", "messages", "--column", "x=", "--yes", notes(t))
 	kalam("2|hi|hello\n", 0, "-At", "-c", "SELECT count(*), max(body), min(body) FROM messages")
 
 	save := func(name, content string) string {
@@ -57,10 +57,20 @@ func TestImport(t *testing.T) {
 		return name
 	}
 	odd := save("odd.csv", "order by,id,ID\n1,2,3\n")
-	kalam("1 rows imported into app.odd", 0, "import", odd, "--yes")
-	kalam("1 rows imported into app.odd", 0, "import", odd, "--yes") // it finds its columns again
+	kalam("1 row imported into app.odd", 0, "import", odd, "--yes")
+	kalam("1 row imported into app.odd", 0, "import", odd, "--yes") // it finds its columns again
 	kalam("There are no rows, so no table was made.", 0, "import", save("empty.csv", "id,name\n"), "--yes")
 	kalam(`line 3, column "v": "x" is no BIGINT. Correct the file, or read the column as text`, 1, "import", save("mixed.csv", "id,v\n1,5\n2,x\n"), "--dry-run", "--type", "v=BIGINT")
+
+	first, second := save("m1.csv", "id,v\n1,5\n2,6\n"), save("m2.csv", "id,v\n3,x\n")
+	both := []string{"import", first, second, "-t", "quarter", "--yes"}
+	kalam("No rows of this file were stored.\nImported before it, and not again by the same command: "+first, 1, both...)
+	if err := os.WriteFile(second, []byte("id,v\n3,7\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	kalam("An earlier run has imported it into app.quarter: 2 rows.", 0, both...)
+	kalam("3|18\n", 0, "-At", "-c", "SELECT count(*), sum(v) FROM quarter")
+	kalam("2 rows imported into app.quarter", 0, both...) // a command that has succeeded is forgotten
 }
 
 // notes is a file for a table that exists.

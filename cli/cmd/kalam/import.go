@@ -66,15 +66,13 @@ func importing(ctx context.Context, args []string) int {
 		home = os.TempDir()
 	}
 	im.Folder = filepath.Join(home, ".kalam", "imports")
-	for _, i.File = range f.Args() {
-		err := im.Run(ctx, i)
-		if failed := im.Ready(); failed != nil {
-			fmt.Fprintln(os.Stderr, "kalam:", failed)
-			return exitUnreachable
-		}
-		if err != nil {
-			return importFailed(err)
-		}
+	err = im.RunAll(ctx, i, f.Args())
+	if failed := im.Ready(); failed != nil && ctx.Err() == nil {
+		fmt.Fprintln(os.Stderr, "kalam:", failed)
+		return exitUnreachable
+	}
+	if err != nil {
+		return importFailed(err)
 	}
 	return exitOK
 }
@@ -106,13 +104,16 @@ func importFlags(f *pflag.FlagSet, i *importer.Options) {
 	f.StringArrayVar(&i.Types, "type", nil, "column=TYPE for a new table; may be given several times")
 	f.StringArrayVar(&i.Columns, "column", nil, "name in the file=column of the table; with nothing behind = the column is left out")
 	f.StringVar(&i.Dates, "dates", "", "dmy, mdy or ymd, where dates such as 01/02/2025 leave it open")
+	f.IntVar(&i.YearsFrom, "years-from", 0, "the first of the hundred years that years of two digits are in, such as 1930")
 	f.StringVar(&i.Decimal, "decimal", "", "the decimal sign, . or ,")
 	f.StringVar(&i.Sheet, "sheet", "", "the sheet of a workbook, or the list of a JSON file, where several have a table")
 	f.StringVar(&i.Range, "range", "", "where the table is, such as A:C or A3:C20, as spreadsheets name cells")
 	f.StringVar(&i.Format, "format", "", "csv or json, to read a conversation's export as a plain file")
 	f.StringVar(&i.Encoding, "encoding", "", "what a text is saved in, such as windows-1251")
-	f.StringVar(&i.Delimiter, "delimiter", "", "what stands between values: one character, or tab")
+	f.StringVar(&i.Delimiter, "delimiter", "", "what stands between values: one character, tab, or none for one column")
 	f.StringVar(&i.Header, "header", "", "yes or no: whether the first row names the columns")
-	f.StringVar(&i.Spreadsheet, "spreadsheet", "", "yes or no: whether apostrophes keep texts such as '=1+1 from being calculated, and are left out")
+	f.StringVar(&i.Footer, "footer", "", "yes or no: whether last rows that look like notes or totals are such, and are left out")
+	f.StringVar(&i.Escapes, "escapes", "", `yes or no: whether \n and \t stand for a new line and a tab, as PostgreSQL and MySQL write them`)
+	f.StringVar(&i.Spreadsheet, "spreadsheet", "", `yes or no: whether '=1+1 and ="00123" are written so for a spreadsheet, and stand for =1+1 and 00123`)
 	f.StringVar(&i.Null, "null", "", "a text that stands for NULL")
 }

@@ -36,7 +36,7 @@ type cutter struct {
 	mended  []byte
 	fields  [][]byte // of the last record
 	cells   []byte   // those that are not written as they are
-	// empty are the fields of the last record that are "" and not nothing at all.
+	// empty are the fields of the last record that have quotes, and would be NULL without them.
 	empty []int
 	// found is how quotes are used so far.
 	found usage
@@ -46,6 +46,8 @@ type cutter struct {
 type usage struct {
 	// bare have no quotes, needed could not do without their quotes, odd ones begin with a quote that is text, stray ones have a quote within that is not doubled.
 	bare, needed, odd, stray int
+	// closed are those of needed whose record has an end.
+	closed int
 }
 
 // feed gives encoding/csv one record.
@@ -134,7 +136,7 @@ func (c *cutter) simple(record []byte) bool {
 			if field, end = c.unquote(rest); end == 0 {
 				return false
 			}
-			if len(field) == 0 || c.form.missing && string(field) == "NA" {
+			if len(field) == 0 || string(field) == `\N` || c.form.missing && string(field) == "NA" {
 				c.empty = append(c.empty, len(c.fields))
 			}
 			if more = end < len(rest); more {
@@ -407,8 +409,8 @@ func (q *quotes) scan(line []byte) {
 				continue
 			}
 			rest = rest[1:]
-			value := rest
-			if q.form.missing {
+			value, null := bytes.CutPrefix(rest, []byte(`\N`))
+			if q.form.missing && !null {
 				value = bytes.TrimPrefix(rest, []byte("NA"))
 			}
 			if len(value) > 0 && value[0] == '"' && ends(value[1:], delimiter) {

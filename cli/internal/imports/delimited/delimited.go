@@ -4,6 +4,7 @@ package delimited
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +25,7 @@ const (
 
 // Options settle what is otherwise found out.
 type Options struct {
-	// Delimiter stands between fields; 0 when the file is to tell.
+	// Delimiter stands between fields; 0 when the file is to tell, None for one column.
 	Delimiter rune
 	// Header is yes, no, or empty when the file is to tell.
 	Header string
@@ -32,6 +33,12 @@ type Options struct {
 	Null string
 	// Range is the part that has the table, as in layout.Options.
 	Range string
+	// Escapes is yes, no, or empty when the file is to tell: whether \n is a new line.
+	Escapes string
+	// Point is the decimal sign that a person has named, or 0.
+	Point byte
+	// Formulas keeps ="00123" as it is.
+	Formulas bool
 }
 
 // Source reads one file.
@@ -43,6 +50,9 @@ type Source struct {
 	part bool // a person has chosen a part of the file
 	// begun: a row was read.
 	begun bool
+	// formulas are kept. unescaped, kept and bared are the first lines where escapes were read, where backslashes were not read as such, and where a text was taken out of ="…".
+	formulas               bool
+	unescaped, kept, bared int
 
 	values []table.Value
 }
@@ -63,19 +73,43 @@ func Open(r io.Reader, o Options) (*Source, error) {
 	if len(bytes.TrimSpace(head)) == 0 {
 		return nil, errors.New("the file is empty")
 	}
-	f := findForm(head, errors.Is(err, io.EOF), o)
-	s := &Source{form: f, null: o.Null, part: o.Range != "", in: newCutter(in, f)}
+	f, err := findForm(head, errors.Is(err, io.EOF), o)
+	if err != nil {
+		return nil, err
+	}
+	if o.Escapes == "yes" && f.delimiter != '\t' && f.delimiter != None { // others have quotes, or escape their delimiter
+		return nil, errors.New("--escapes yes is for files with tabs between their values")
+	}
+	s := &Source{form: f, null: o.Null, formulas: o.Formulas, part: o.Range != "", in: newCutter(in, f)}
 	if f.hinted {
 		if _, err := s.in.read(); err != nil {
 			return nil, err
 		}
 	}
-	s.Source, err = layout.New(s, layout.Options{Header: o.Header, Range: o.Range, Extra: fmt.Sprintf("A value with %q in it needs quotes; --delimiter names another sign between values", f.delimiter)})
+	s.Source, err = layout.New(s, layout.Options{Header: o.Header, Range: o.Range, Extra: fmt.Sprintf("A value with %q in it needs quotes; --delimiter names another sign between values, or none", f.delimiter)})
 	return s, err
 }
 
 // Place implements table.Source.
 func (s *Source) Place(line int) string { return fmt.Sprintf("line %d", line) }
+
+// Notes implements table.Source.
+func (s *Source) Notes() []string {
+	notes := s.Source.Notes()
+	if s.form.note != "" {
+		notes = append(notes, s.form.note)
+	}
+	if s.unescaped > 0 {
+		notes = append(notes, fmt.Sprintf(`Backslashes are read as PostgreSQL and MySQL write them, first in %s: \n is a new line, \t a tab. --escapes no keeps them.`, s.Place(s.unescaped)))
+	}
+	if s.kept > 0 {
+		notes = append(notes, fmt.Sprintf(`Backslashes are kept, first in %s. If \n is a new line and \t a tab, as PostgreSQL and MySQL write them: --escapes yes`, s.Place(s.kept)))
+	}
+	if s.bared > 0 {
+		notes = append(notes, fmt.Sprintf(`Values such as ="00123" are read as the text within the quotes, as a spreadsheet shows them, first in %s. --spreadsheet no keeps them.`, s.Place(s.bared)))
+	}
+	return notes
+}
 
 // Close implements table.Source.
 func (s *Source) Close() error { return nil }
@@ -138,9 +172,14 @@ func (s *Source) Read() (table.Row, error) {
 		case len(f) == 0, string(f) == `\N`, s.null != "" && string(f) == s.null, (s.form.drawn || s.form.batch) && string(f) == "NULL", s.form.missing && string(f) == "NA": // as MySQL and R show it
 			v = table.Value{}
 		case s.form.copied:
-			v.Text = unescaped(f)
-		case f[0] == '=' && len(f) > len(`=""`) && f[1] == '"' && f[len(f)-1] == '"': // ="00123", which keeps a spreadsheet from making a number of it
+			if v.Text = unescaped(f); len(v.Text) < len(f) {
+				s.unescaped = cmp.Or(s.unescaped, line)
+			}
+		case s.form.doubted && s.kept == 0 && bytes.IndexByte(f, '\\') >= 0 && f[0] != '=':
+			s.kept = line
+		case f[0] == '=' && !s.formulas && len(f) > len(`=""`) && f[1] == '"' && f[len(f)-1] == '"': // ="00123", which keeps a spreadsheet from making a number of it
 			v = table.Value{Kind: table.Text, Text: f[2 : len(f)-1]}
+			s.bared = cmp.Or(s.bared, line)
 		}
 		s.values = append(s.values, v)
 	}
@@ -157,7 +196,7 @@ func (s *Source) Piece(text io.Reader) (rows []table.Row) {
 	if s.part {
 		return nil
 	}
-	in := &Source{form: s.form, null: s.null, begun: true, in: newCutter(bufio.NewReader(text), s.form)}
+	in := &Source{form: s.form, null: s.null, formulas: s.formulas, begun: true, in: newCutter(bufio.NewReader(text), s.form)}
 	var row table.Row
 	for {
 		r, err := in.Read()

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/guess"
@@ -23,6 +24,10 @@ type form struct {
 	ruled  int
 	// rows: R has a name for each row, and none above them.
 	rows bool
+	// doubted: NULL is written as by programs that escape, but nothing else is.
+	doubted bool
+	// note tells a person of a choice that may be wrong.
+	note string
 }
 
 // delimiters are tried in this order.
@@ -35,8 +40,8 @@ var rareDelimiters = []rune{'~', '^', '\x01'}
 const rowsMax = 500
 
 // findForm looks at the beginning of a file, or all of it.
-func findForm(head []byte, whole bool, o Options) form {
-	f := form{delimiter: o.Delimiter}
+func findForm(head []byte, whole bool, o Options) (f form, err error) {
+	f.delimiter = o.Delimiter
 	if f.carriage = carriages(head); f.carriage {
 		head = bytes.ReplaceAll(head, []byte{'\r'}, []byte{'\n'})
 	}
@@ -51,18 +56,49 @@ func findForm(head []byte, whole bool, o Options) form {
 			f.delimiter = d
 		}
 	}
-	rows, best, used := [][]string(nil), score{}, usage{}
-	choices := delimiters
-	if f.delimiter == 0 {
+	free := f.delimiter == 0
+	if free {
 		f.drawn, f.framed, f.begins, f.ruled = drawn(head)
 	}
 	if f.begins != nil {
 		f.width, f.plain = len(f.begins), true
-		return f
+		return f, nil
 	}
 	if f.drawn {
-		f.delimiter = '|'
+		f.delimiter, free = '|', false
 	}
+	rows, best, used := f.findDelimiter(head, o.Delimiter == 0)
+	if best.few() && o.Delimiter == 0 {
+		if width := white(head); width > 0 {
+			f.delimiter, f.white, f.width, f.nothing, f.missing, f.rows = ' ', true, width, true, missing(head, ' '), true
+			return f, nil
+		}
+	}
+	one := free && best.width == 1
+	if one {
+		f.note = wrapped(rows)
+	} else if free && o.Range == "" {
+		all, _ := records(head, form{delimiter: f.delimiter, backslash: f.backslash})
+		if one, f.note, err = single(all, f, best.width, o); err != nil {
+			return f, err
+		}
+	}
+	if one && (best.width > 1 || !slices.ContainsFunc(rows, func(r []string) bool { return len(r) > 1 })) { // not where rows such as ",," are empty ones
+		f.delimiter, f.backslash = None, false
+		rows, best, used = f.findDelimiter(head, false)
+	}
+	f.width, f.spaced = best.width, !f.drawn && spaced(rows)
+	f.findEscapes(head, best, used, o.Escapes)
+	f.plain = f.copied || f.drawn || used.odd > 0 && used.needed == 0
+	f.missing = missing(head, f.delimiter)
+	f.rows = len(rows) > 1 && len(rows[0]) == f.width-1 && head[0] == '"' && bytes.HasPrefix(head[bytes.IndexByte(head, '\n')+1:], []byte{'"'})
+	f.nothing = used.bare > 0 // where every value has quotes, so has what is missing
+	return f, nil
+}
+
+// findDelimiter chooses the delimiter unless there is one, and how quotes are written within quotes. rare allows rareDelimiters.
+func (f *form) findDelimiter(head []byte, rare bool) (rows [][]string, best score, used usage) {
+	choices := delimiters
 	if f.delimiter != 0 {
 		choices = []rune{f.delimiter}
 	}
@@ -77,29 +113,17 @@ func findForm(head []byte, whole bool, o Options) form {
 			}
 		}
 	}
-	if best.width == 1 && o.Delimiter == 0 {
-		for _, d := range rareDelimiters {
-			found, quotes := parse(head, form{delimiter: d})
-			if s := rate(found); s.width > 1 && s.share == 1 && len(found) > 1 {
-				f.delimiter, rows, best, used = d, found, s, quotes
-				break
-			}
+	if !best.few() || !rare {
+		return rows, best, used
+	}
+	for _, d := range rareDelimiters {
+		found, quotes := parse(head, form{delimiter: d})
+		if s := rate(found); s.width > 1 && s.share == 1 && len(found) > 1 {
+			f.delimiter = d
+			return found, s, quotes
 		}
 	}
-	if best.width == 1 && o.Delimiter == 0 {
-		if width := white(head); width > 0 {
-			f.delimiter, f.white, f.width, f.nothing, f.missing, f.rows = ' ', true, width, true, missing(head, ' '), true
-			return f
-		}
-	}
-	f.width, f.spaced = best.width, !f.drawn && spaced(rows)
-	f.batch = f.delimiter == '\t' && batch(head)
-	f.copied = f.batch || f.delimiter == '\t' && copied(head, `\N`)
-	f.plain = f.copied || f.drawn || used.odd > 0 && used.needed == 0
-	f.missing = missing(head, f.delimiter)
-	f.rows = len(rows) > 1 && len(rows[0]) == f.width-1 && head[0] == '"' && bytes.HasPrefix(head[bytes.IndexByte(head, '\n')+1:], []byte{'"'})
-	f.nothing = used.bare > 0 // where every value has quotes, so has what is missing
-	return f
+	return rows, best, used
 }
 
 // carriages reports whether lines end with \r alone, as Excel writes them for Macs. A line within a value may end with \n there.
@@ -143,19 +167,6 @@ func missing(head []byte, delimiter rune) bool {
 	return found
 }
 
-// batch reports whether NULL stands for itself, as mysql --batch writes it. Quotes are of other programs.
-func batch(head []byte) bool { return copied(head, "NULL") && bytes.IndexByte(head, '"') < 0 }
-
-// copied reports whether a value is null: \N where PostgreSQL's COPY and MySQL have written it.
-func copied(head []byte, null string) bool {
-	for _, field := range []string{"\t" + null + "\t", "\t" + null + "\n", "\n" + null + "\t"} {
-		if bytes.Contains(head, []byte(field)) {
-			return true
-		}
-	}
-	return false
-}
-
 // hint is the delimiter that a first line such as sep=; tells Excel, or 0.
 func hint(head []byte) rune {
 	line, _, _ := bytes.Cut(head, []byte{'\n'})
@@ -183,9 +194,17 @@ func spaced(rows [][]string) bool {
 }
 
 func parse(head []byte, f form) (rows [][]string, used usage) {
+	all, used := records(head, f)
+	for _, r := range all {
+		rows = append(rows, r.fields)
+	}
+	return rows, used
+}
+
+func records(head []byte, f form) (rows []record, used usage) {
 	in := newCutter(bufio.NewReader(bytes.NewReader(head)), f)
 	for len(rows) < rowsMax {
-		fields, _, err := in.next()
+		fields, line, err := in.next()
 		if err != nil {
 			break
 		}
@@ -193,7 +212,7 @@ func parse(head []byte, f form) (rows [][]string, used usage) {
 		for i, f := range fields {
 			r[i] = string(f)
 		}
-		rows = append(rows, r)
+		rows, in.found.closed = append(rows, record{r, line}), in.found.needed
 	}
 	return rows, in.found
 }
@@ -204,6 +223,9 @@ type score struct {
 	share float64
 	typed float64 // of the fields that are numbers or dates
 }
+
+// few reports whether most rows do without the delimiter.
+func (s score) few() bool { return s.share < 0.5 }
 
 func rate(rows [][]string) score {
 	counts, full := map[int]int{}, 0
@@ -241,6 +263,8 @@ func rate(rows [][]string) score {
 func (s score) better(than score) bool {
 	const near = 0.1
 	switch {
+	case s.width == 1 || than.width == 1: // however few rows have a delimiter, single is to judge them
+		return s.width > than.width
 	case s.share > than.share+near:
 		return true
 	case s.share < than.share-near:

@@ -25,6 +25,8 @@ type Options struct {
 	Usual byte
 	// Spreadsheet is yes where apostrophes keep texts from being calculated, no where they belong to them, and empty when the texts are to tell.
 	Spreadsheet string
+	// YearsFrom is the first of the hundred years that years of two digits are in, or 0. Year is the present one.
+	YearsFrom, Year int
 }
 
 // Column is a column's sample.
@@ -59,6 +61,7 @@ func Guess(columns []*Column, o Options, place func(line int) string) ([]*Reader
 		all.Go(c.look)
 	}
 	all.Wait()
+	commas := o.Usual == '.' && o.Point == 0 // stand between values
 	if err := points(columns, &o, place); err != nil {
 		return nil, nil, err
 	}
@@ -66,6 +69,11 @@ func Guess(columns []*Column, o Options, place func(line int) string) ([]*Reader
 	out := make([]*Reader, len(columns))
 	for i, c := range columns {
 		c.point = o.pointFor(c)
+		if commas {
+			if err := c.dotsAmongCommas(place); err != nil {
+				return nil, nil, err
+			}
+		}
 		if c.Type != "" {
 			out[i] = ReaderFor(c.Type)
 			if c.Resumed {
@@ -82,6 +90,7 @@ func Guess(columns []*Column, o Options, place func(line int) string) ([]*Reader
 			}
 		}
 		out[i].point = c.point
+		c.findGroups(out[i])
 	}
 	quoted := false
 	for i, c := range columns {
@@ -91,7 +100,11 @@ func Guess(columns []*Column, o Options, place func(line int) string) ([]*Reader
 	if guarded(columns, out, o.Spreadsheet) || quoted {
 		notes = append(notes, "The apostrophes before texts such as '=1+1, which keep a spreadsheet from calculating them, are left out. --spreadsheet no keeps them.")
 	}
-	return out, notes, dates(columns, out, o, place)
+	if err := dates(columns, out, o, place); err != nil {
+		return nil, nil, err
+	}
+	years, err := shortYears(columns, out, o, place)
+	return out, append(notes, years...), err
 }
 
 // each calls f for the values that are there, until it returns false.
@@ -138,6 +151,9 @@ func (c *Column) look() {
 		}
 		return s.orders != 0 || s.dot || s.comma
 	})
+	if s.comma && (c.Type == "" || !numeric(c.Type)) && s.filled > 0 && c.each(func(_ int, v table.Value) bool { return host(v.Text) }) {
+		s.comma = false
+	}
 	c.seen = s
 }
 
@@ -168,9 +184,7 @@ func points(columns []*Column, o *Options, place func(int) string) error {
 	}
 	for _, c := range columns {
 		if c.seen.open >= 0 && c.seen.dot && c.seen.comma && o.Usual == 0 && numeric(c.Type) {
-			text := string(c.Values[c.seen.open].Text)
-			return &table.Error{Place: place(c.Lines[c.seen.open]), Column: c.Name, Problem: fmt.Sprintf("%q may have a decimal sign or one between thousands", text),
-				Help: "Say which sign is the decimal one: --decimal . or --decimal ,"}
+			return c.eitherSign(c.seen.open, place)
 		}
 	}
 	return nil

@@ -30,6 +30,8 @@ type number struct {
 	whole bool
 	// code: digits and an E such as 12E5, which programs write with a point or a plus. It is more likely an article's number.
 	code bool
+	// grouped: signs between thousands were left out.
+	grouped bool
 }
 
 // readNumber reads a number whose decimal sign is point. buf is used for the digits when they are not written plainly.
@@ -174,7 +176,7 @@ func ungroup(text []byte, point byte, out []byte, n *number) ([]byte, bool) {
 			if group != 0 {
 				size = since
 			}
-			group, since = r, 0
+			group, since, n.grouped = r, 0, true
 		default:
 			return nil, false
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -52,10 +53,15 @@ type Reader struct {
 	guarded bool // texts have an apostrophe before what a spreadsheet would calculate
 	quoted  bool // and this one's before digits, too
 	buf     [64]byte
-	// Empty counts values that stand for nothing, such as "n/a" and "#DIV/0!", and has the first.
-	Empty      int
-	FirstEmpty string
+	// yearsFrom is the first of the hundred years that years of two digits are in, and 0 for those of four. One behind lastYear is refused, unless that is 0.
+	yearsFrom, lastYear int
+	// nothings are the words that stood for nothing, such as "n/a" and "#DIV/0!". grouped says what became of the first number with signs between thousands.
+	nothings []string
+	grouped  string
 }
+
+// nothingsMax bounds the words that a note names: there are few, but each has many spellings.
+const nothingsMax = 32
 
 // ReaderFor reads values for a type of SQL.
 func ReaderFor(sqlType string) *Reader {
@@ -123,12 +129,13 @@ func (r *Reader) Read(v table.Value) (c Cell, problem string) {
 		return c, ""
 	}
 	if Missing(v.Text) {
-		if len(v.Text) > 0 {
-			if r.Empty++; r.Empty == 1 {
-				r.FirstEmpty = string(v.Text)
-			}
+		if len(v.Text) > 0 && len(r.nothings) < nothingsMax && !slices.Contains(r.nothings, string(v.Text)) {
+			r.nothings = append(r.nothings, string(v.Text))
 		}
 		return Cell{Null: true}, ""
+	}
+	if problem := r.farAhead(v); problem != "" {
+		return c, problem
 	}
 	return c, fmt.Sprintf("%s is no %s", table.Shorten(string(v.Text)), r.Type)
 }
@@ -172,6 +179,9 @@ func (r *Reader) number(v table.Value) (c Cell, ok bool) {
 	}
 	if r.Guessed && v.Kind == table.Spelled && (n.isCode() || n.sign != r.sign && (n.sign != "" && r.sign != "" || n.sign == "%" || r.sign == "%")) {
 		return c, false
+	}
+	if n.grouped && r.grouped == "" {
+		r.grouped = table.Shorten(string(v.Text)) + " is " + string(n.digits) + n.sign
 	}
 	if n.sign == "%" {
 		return r.percent(n)
@@ -222,6 +232,9 @@ func infinite(text []byte, c *Cell) bool {
 
 func (r *Reader) moment(v table.Value) (int64, bool) {
 	m, ok := readMoment(v.Text, r.order)
+	if ok && r.yearsFrom != 0 && m.dated {
+		m, ok = r.century(m)
+	}
 	if !ok && r.order != isoOrder {
 		m, ok = isoMoment(v.Text)
 	}

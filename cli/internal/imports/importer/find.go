@@ -33,8 +33,28 @@ type found struct {
 	usual byte
 }
 
-// find opens the reader for the file's format, which its first bytes tell, whatever it is called.
+// find opens the file's table as the options say.
 func (f *file) find(o Options) (*found, error) {
+	for _, said := range [][2]string{{"escapes", o.Escapes}, {"footer", o.Footer}} {
+		if !slices.Contains([]string{"", "yes", "no"}, said[1]) {
+			return nil, fmt.Errorf("--%s %s: yes or no", said[0], said[1])
+		}
+	}
+	if o.YearsFrom != 0 && (o.YearsFrom < 1000 || o.YearsFrom > 9900) {
+		return nil, fmt.Errorf("--years-from %d: a year of four digits, such as 1930", o.YearsFrom)
+	}
+	found, err := f.reader(o)
+	if err != nil {
+		return nil, err
+	}
+	if s, ok := found.Source.(interface{ SetFooter(said string) }); ok {
+		s.SetFooter(o.Footer)
+	}
+	return found, nil
+}
+
+// reader opens the reader for the file's format, which its first bytes tell, whatever it is called.
+func (f *file) reader(o Options) (*found, error) {
 	if z, ok := f.folder.(*zip.Reader); ok && sheet.Is(z) {
 		s, err := sheet.Open(z, o.Sheet, o.Header, o.Range)
 		if err != nil {
@@ -205,14 +225,19 @@ func foreign(head []byte) error {
 var markup = regexp.MustCompile(`(?i)^[\x{feff}\s]*<(?:!doctype|!--|\?xml|html|head|body|table|tr|td|th|div)[\s>]`)
 
 func (f *file) csv(in io.Reader, head []byte, text *textfile.Reader, o Options) (*found, error) {
-	settings := delimited.Options{Header: o.Header, Null: o.Null, Range: o.Range}
+	settings := delimited.Options{Header: o.Header, Null: o.Null, Range: o.Range, Escapes: o.Escapes, Formulas: o.Spreadsheet == "no"}
+	if o.Decimal != "" {
+		settings.Point = o.Decimal[0]
+	}
 	switch d := o.Delimiter; {
+	case d == "none":
+		settings.Delimiter = delimited.None
 	case d == "tab" || d == `\t`:
 		settings.Delimiter = '\t'
 	case len(d) == 1:
 		settings.Delimiter = rune(d[0])
 	case d != "":
-		return nil, fmt.Errorf("--delimiter %s: one character, or tab", d)
+		return nil, fmt.Errorf("--delimiter %s: one character, tab, or none", d)
 	case strings.EqualFold(filepath.Ext(f.name), ".tsv") && bytes.IndexByte(head, '\t') >= 0:
 		settings.Delimiter = '\t'
 	}

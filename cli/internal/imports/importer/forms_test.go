@@ -25,6 +25,11 @@ func read(name string, content []byte, o Options) (string, error) {
 
 // readInto does the same for a table that may exist, and for an import that may go on.
 func readInto(to *target, state *load.State, name string, content []byte, o Options) (string, error) {
+	return readTelling(io.Discard, to, state, name, content, o)
+}
+
+// readTelling writes the notes, too.
+func readTelling(notes io.Writer, to *target, state *load.State, name string, content []byte, o Options) (string, error) {
 	f := &file{name: name, at: bytes.NewReader(content), size: int64(len(content))}
 	if err := f.unpack(bytes.NewReader(content)); err != nil {
 		return "", err
@@ -46,6 +51,10 @@ func readInto(to *target, state *load.State, name string, content []byte, o Opti
 	if err != nil {
 		return "", err
 	}
+	for _, note := range p.notes {
+		_, _ = fmt.Fprintln(notes, note)
+	}
+	defer (&Importer{Out: notes}).tell(p, s)
 	var b strings.Builder
 	for _, c := range p.columns {
 		fmt.Fprintf(&b, "%s %s|", c.Name, c.Reader.Type)

@@ -35,6 +35,10 @@ type Options struct {
 	Format, Encoding, Delimiter, Header, Null, Sheet, Range string
 	// Spreadsheet is yes, no or empty: whether apostrophes keep texts from being calculated.
 	Spreadsheet string
+	// Escapes is yes, no or empty: whether \n and \t in a text stand for a new line and a tab. Footer is the same for whether notes and totals stand below the table.
+	Escapes, Footer string
+	// YearsFrom is the first of the hundred years that years of two digits are in, or 0.
+	YearsFrom int
 	// Decimal is . or , and Dates is dmy, mdy or ymd.
 	Decimal, Dates string
 	// Types are column=TYPE, Columns are name in the file=column of the table; nothing behind = leaves the column out.
@@ -59,7 +63,12 @@ type Importer struct {
 var ErrDeclined = errors.New("nothing was written: --yes writes without a question")
 
 // Run imports one file.
-func (im *Importer) Run(ctx context.Context, o Options) (err error) {
+func (im *Importer) Run(ctx context.Context, o Options) error {
+	return im.RunAll(ctx, o, []string{o.File})
+}
+
+// run imports o.File. with is called with its state, before that is used.
+func (im *Importer) run(ctx context.Context, o Options, with func(*load.State)) (err error) {
 	f, err := open(o.File, o.In)
 	if err != nil {
 		return err
@@ -91,6 +100,7 @@ func (im *Importer) Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
+	with(state)
 	p, err := makePlan(s, to, o, found, state)
 	if err != nil {
 		return about(f, err)
@@ -128,7 +138,7 @@ func (im *Importer) try(p *plan, s *sampled, state *load.State, f *file) error {
 
 // tell prints the notes that came up since the plan was shown.
 func (im *Importer) tell(p *plan, s *sampled) {
-	for _, note := range append(s.Notes(), p.nothings()...) {
+	for _, note := range append(s.Notes(), p.readings()...) {
 		if !slices.Contains(p.notes, note) {
 			_, _ = fmt.Fprintln(im.Out, note)
 		}
@@ -166,33 +176,30 @@ func (im *Importer) load(ctx context.Context, p *plan, to *target, s *sampled, s
 		Stored: to.stored,
 	}
 	before := state.Rows
+	bar.first, bar.rows = before, before
 	err := to.help(run.Run(ctx), state)
 	bar.end()
 	if stream != nil {
 		err = errors.Join(err, stream.Close())
 	}
 	im.tell(p, s)
+	if err != nil && ctx.Err() != nil {
+		err = ErrInterrupted
+	}
 	if err != nil {
-		return fmt.Errorf("%w\n%s", about(f, err), stopped(state))
+		unheard := stream != nil && (ctx.Err() != nil || errors.Is(err, api.ErrUnreachable))
+		return fmt.Errorf("%w\n%s", about(f, err), stopped(state, unheard))
+	}
+	if before > 0 && bar.rows == before {
+		_, err = fmt.Fprintf(im.Out, "An earlier run has imported it into %s: %s. --restart imports it again.\n", to.name(), rowCount(before))
+		return err
 	}
 	if stream == nil && len(to.columns) == 0 {
 		_, err = fmt.Fprintln(im.Out, "There are no rows, so no table was made.")
 		return err
 	}
-	_, err = fmt.Fprintf(im.Out, "%s rows imported into %s.\n", thousands(bar.rows-before), to.name())
+	_, err = fmt.Fprintf(im.Out, "%s imported into %s.\n", rowCount(bar.rows-before), to.name())
 	return err
-}
-
-// stopped says what an import that failed has left.
-func stopped(s *load.State) string {
-	if s.Rows == 0 && len(s.Ahead) == 0 {
-		return "No rows were stored."
-	}
-	behind := ""
-	if len(s.Ahead) > 0 {
-		behind = ", and some behind the mistake"
-	}
-	return fmt.Sprintf("The first %s rows are stored%s. The same command brings the others.", thousands(s.Rows), behind)
 }
 
 // declare tells a source whose rows may have more columns later on of those that the table has, and those that a person names.

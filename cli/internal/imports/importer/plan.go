@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/rivo/uniseg"
 
@@ -41,7 +42,7 @@ func makePlan(s *sampled, to *target, o Options, found *found, state *load.State
 	if err := choose(columns, names, o.Types, len(to.columns) > 0); err != nil {
 		return nil, err
 	}
-	settings := guess.Options{Days: o.Dates, Usual: found.usual, Spreadsheet: o.Spreadsheet}
+	settings := guess.Options{Days: o.Dates, Usual: found.usual, Spreadsheet: o.Spreadsheet, YearsFrom: o.YearsFrom, Year: time.Now().Year()}
 	if o.Decimal != "" {
 		settings.Point = o.Decimal[0]
 	}
@@ -56,11 +57,11 @@ func makePlan(s *sampled, to *target, o Options, found *found, state *load.State
 	if err != nil {
 		return nil, err
 	}
-	p.notes = append(s.Notes(), notes...)
 	for i, c := range used {
 		p.columns = append(p.columns, load.Column{Name: names[from[i]], From: from[i], Reader: readers[i]})
 		p.from = append(p.from, c.Name)
 	}
+	p.notes = slices.Concat(s.Notes(), notes, p.readings())
 	if o.Key != "" && len(to.columns) == 0 && !p.has(o.Key) {
 		return nil, fmt.Errorf("--key %s: there is no such column", o.Key)
 	}
@@ -182,7 +183,7 @@ const shownRows = 5
 
 // show prints what will be done.
 func (p *plan) show(w io.Writer, f *file, s *sampled) error {
-	size := fmt.Sprintf("%d rows", len(s.rows))
+	size := table.Count(len(s.rows), "row", "rows")
 	if s.end == nil {
 		size = fmt.Sprintf("types guessed from %d rows", len(s.rows)+len(s.further))
 	}
@@ -239,12 +240,10 @@ func (p *plan) examples(c load.Column, s *sampled) string {
 	return strings.Join(out, ", ")
 }
 
-// nothings tells of values that were taken for nothing.
-func (p *plan) nothings() (notes []string) {
+// readings tells what became of the values that were read so far.
+func (p *plan) readings() (notes []string) {
 	for _, c := range p.columns {
-		if c.Reader.Empty > 0 {
-			notes = append(notes, fmt.Sprintf("%s: %s is NULL.", c.Name, table.Shorten(c.Reader.FirstEmpty)))
-		}
+		notes = append(notes, c.Reader.Notes(c.Name)...)
 	}
 	return notes
 }

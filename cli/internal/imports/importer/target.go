@@ -109,7 +109,7 @@ func (t *target) remedy(column string, s *load.State) string {
 
 func (t *target) question(s *load.State) string {
 	if s.Rows > 0 {
-		return fmt.Sprintf("The first %s rows are stored. Go on behind them?", thousands(s.Rows))
+		return "The " + firstStored(s.Rows) + ". Go on from there?"
 	}
 	return "Import them?"
 }

@@ -236,13 +236,20 @@ func (s *Source) Columns() []table.Column {
 // Place implements table.Source.
 func (s *Source) Place(line int) string { return fmt.Sprintf("%s %d", s.unit, line) }
 
+// SetFooter is that of layout.Source, for rows that are lists.
+func (s *Source) SetFooter(said string) {
+	if s.table != nil {
+		s.table.SetFooter(said)
+	}
+}
+
 // Notes implements table.Source.
 func (s *Source) Notes() (out []string) {
 	if s.table != nil {
 		out = s.table.Notes()
 	}
 	if s.nothings > 0 {
-		out = append(out[:len(out):len(out)], fmt.Sprintf("%d values such as NaN and Infinity, which JSON does not have, are NULL.", s.nothings))
+		out = append(out[:len(out):len(out)], "JSON has no NaN or Infinity: "+table.Count(s.nothings, "such value is", "such values are")+" NULL.")
 	}
 	return out
 }

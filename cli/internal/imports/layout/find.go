@@ -68,11 +68,7 @@ func (s *Source) leaveOut(rows []table.Row) {
 	if len(rows) == 0 {
 		return
 	}
-	more := ""
-	if len(rows) > 1 {
-		more = fmt.Sprintf(" and %d rows more", len(rows)-1)
-	}
-	s.notes = append(s.notes, fmt.Sprintf("Left out, as it stands above the table: %s, %s%s.", s.Place(rows[0].Line), table.Shorten(strings.TrimSpace(strings.Join(texts(rows[0]), " "))), more))
+	s.notes = append(s.notes, fmt.Sprintf("Left out, as it stands above the table: %s.", s.name(rows)))
 }
 
 // fence reports whether a row is the line that programs of chats put around a file.
@@ -191,7 +187,7 @@ func typed(v table.Value) bool {
 	return true
 }
 
-// isHeader compares the first row with those below: a header has words where they have numbers or dates. Where all are words it is one, unless they come again below.
+// isHeader compares the first row with those below: a header has words where they have numbers or dates. Where all are words it is one, unless they come again below or are addresses.
 func isHeader(rows []table.Row) bool {
 	const looked = 100
 	below := slices.DeleteFunc(slices.Clone(rows[1:min(len(rows), looked)]), func(r table.Row) bool { // the names again, in joined files
@@ -209,8 +205,8 @@ func isHeader(rows []table.Row) bool {
 		if blank(v) {
 			continue
 		}
-		values, types, years, days, again := 0, 0, 0, 0, 0
-		isTyped := typed(v)
+		values, types, years, days, again, addresses := 0, 0, 0, 0, 0, 0
+		isTyped, isAddress := typed(v), guess.Address(v.Text)
 		day := isTyped && guess.Dated(v.Text)
 		for _, r := range below {
 			if i >= len(r.Values) || blank(r.Values[i]) {
@@ -220,6 +216,7 @@ func isHeader(rows []table.Row) bool {
 			types += count(typed(r.Values[i]))
 			years += count(year(r.Values[i]))
 			days += count(day && guess.Dated(r.Values[i].Text))
+			addresses += count(isAddress && guess.Address(r.Values[i].Text))
 			again += count(string(r.Values[i].Text) == string(v.Text))
 		}
 		most := types*2 > values
@@ -227,7 +224,7 @@ func isHeader(rows []table.Row) bool {
 		case values == 0:
 		case year(v) && years*2 < values, day && days*2 < values: // a column for each year, month or day
 			header++
-		case isTyped && most, again > 0:
+		case isTyped && most, again > 0, addresses*2 > values:
 			data++
 		case !isTyped && most:
 			header++

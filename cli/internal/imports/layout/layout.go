@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/guess"
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
@@ -55,6 +54,9 @@ type Source struct {
 	repeated int
 	notes    []string
 	unnamed  bool
+	// first are the rows that were looked at, against which a total is checked. footer is as SetFooter takes it.
+	first  []table.Row
+	footer string
 }
 
 // New finds the table in the first rows.
@@ -91,6 +93,7 @@ func New(in Records, o Options) (_ *Source, err error) {
 		}
 	}
 	s.find()
+	s.first = s.held
 	return s, nil
 }
 
@@ -115,10 +118,10 @@ func (s *Source) Unnamed() bool { return s.unnamed }
 func (s *Source) Notes() []string {
 	out := s.notes[:len(s.notes):len(s.notes)]
 	if s.short > 0 {
-		out = append(out, fmt.Sprintf("%d rows have fewer values than there are columns: the others are NULL.", s.short))
+		out = append(out, table.Count(s.short, "row has", "rows have")+" fewer values than there are columns: the others are NULL.")
 	}
 	if s.repeated > 0 {
-		out = append(out, fmt.Sprintf("%d rows have the names of the columns again, and are left out.", s.repeated))
+		out = append(out, "Left out: "+table.Count(s.repeated, "row", "rows")+" with the names of the columns again.")
 	}
 	return out
 }
@@ -204,7 +207,7 @@ func (s *Source) read() (table.Row, error) {
 // next returns the next row that belongs to the table.
 func (s *Source) next() (table.Row, error) {
 	r, err := s.read()
-	if err != nil || !s.below(r) {
+	if err != nil || !s.below(r) || s.footer == "no" {
 		if filled(r) > 0 {
 			s.line = r.Line
 		}
@@ -214,8 +217,7 @@ func (s *Source) next() (table.Row, error) {
 	for len(rows) < belowMax {
 		r, err := s.read()
 		if errors.Is(err, io.EOF) {
-			s.notes = append(s.notes, fmt.Sprintf("Left out, as it stands below the table: %s, %s.", s.Place(rows[0].Line), table.Shorten(strings.TrimSpace(strings.Join(texts(rows[0]), " ")))))
-			return table.Row{}, err
+			return s.end(rows)
 		}
 		if err != nil {
 			return table.Row{}, err
