@@ -47,7 +47,7 @@ func TestHabits(t *testing.T) {
 	run("", 0, `\copy messages from in.csv`, "-q")
 	run("7|seven|false\n8|=1+1|false\n", 0, "SELECT id, body, body IS NULL FROM messages WHERE id > 6 ORDER BY id;", "-At")
 	run("COPY 2\nbody,id\nseven,7\n", 0, `\copy (SELECT body, id FROM messages WHERE id > 6 ORDER BY id) to program 'head -n 2 >two.csv; cat >rest'`+"\n"+`\! cat two.csv`)
-	run("", 0, `\copy messages from program 'printf ''id;body\n9;nine\n''' with csv`, "-q")
+	run("", 0, `\copy messages from program 'printf ''id;body\n9;nine\n''' with csv header delimiter ';'`, "-q")
 	run("nine\n", 0, "SELECT body FROM messages WHERE id = 9;", "-At")
 	run("input:1: cut -x 2>rest: the program ended with exit status 1\n", 0, `\copy messages from program 'cut -x 2>rest'`, "-q")
 	run("input:1: the program ended with exit status 3\n", 0, `\copy messages to program 'cat >rest; exit 3'`)
@@ -70,7 +70,7 @@ func TestServersOwnPort(t *testing.T) {
 		}
 		cmd.Env = append(cmd.Env, name+"="+port)
 	}
-	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "hello\nid,body\n1,hello\n" {
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "hello\n1\thello\n" {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -83,6 +83,9 @@ func (o *options) server() (*api.Client, error) {
 			host = "localhost"
 		}
 		c.URL = "http://" + net.JoinHostPort(host, fmt.Sprint(o.port))
+		if host == "localhost" && !o.flags.Changed("port") { // the same server as without the flag
+			c.URL = localURL()
+		}
 	}
 	if c.URL == "" {
 		c.URL = os.Getenv("KALAM_URL")

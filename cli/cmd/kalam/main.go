@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -50,6 +51,7 @@ var older = map[string][]string{"--save-credentials": {"login"}, "--update-crede
 func main() { os.Exit(run(context.Background(), os.Args[1:])) }
 
 func run(ctx context.Context, args []string) int {
+	args = withHost(args)
 	for i, arg := range args {
 		if command, known := older[arg]; known {
 			args = slices.Concat(command, args[:i], args[i+1:])
@@ -131,6 +133,43 @@ func withValue(args []string, flag string) (out []string) {
 		out = append(out, args[i])
 	}
 	return out
+}
+
+// hostFlag is -h, also behind other letters that take no value, and the host if it is joined to it.
+var hostFlag = regexp.MustCompile(`^(-[1AabelqtwWxXz0]*)h(.*)$`)
+
+// withHost makes --host of psql's -h where a host follows. Alone, or before a command, it asks for help.
+func withHost(args []string) (out []string) {
+	_, flags := parse()
+	for i, arg := range args {
+		m := hostFlag.FindStringSubmatch(arg)
+		if m == nil || arg == "-help" || slices.Contains(args[:i], "--") || i > 0 && takesValue(flags, args[i-1]) {
+			out = append(out, arg)
+			continue
+		}
+		if m[2] == "" && (i+1 == len(args) || strings.HasPrefix(args[i+1], "-") || commandOf(args[i+1]) != nil) {
+			out = append(out, arg)
+			continue
+		}
+		if m[1] != "-" {
+			out = append(out, m[1])
+		}
+		if out = append(out, "--host"); m[2] != "" {
+			out = append(out, m[2])
+		}
+	}
+	return out
+}
+
+// takesValue reports whether an argument is a flag whose value is the next one.
+func takesValue(flags *pflag.FlagSet, arg string) bool {
+	var flag *pflag.Flag
+	if name, long := strings.CutPrefix(arg, "--"); long {
+		flag = flags.Lookup(name)
+	} else if len(arg) == 2 && arg[0] == '-' {
+		flag = flags.ShorthandLookup(arg[1:])
+	}
+	return flag != nil && flag.NoOptDefVal == ""
 }
 
 // execute runs what the flags ask for.
@@ -219,7 +258,7 @@ func (w work) run(ctx context.Context, s *shell.Shell) error {
 	case !w.file:
 		stop, set := s.Variable("ON_ERROR_STOP")
 		_ = s.Set("ON_ERROR_STOP", "1") // the name is good
-		err := s.Script(ctx, "-c", strings.NewReader(w.text))
+		err := s.Given(ctx, w.text)
 		if !set {
 			stop = "0"
 		}

@@ -112,7 +112,7 @@ func parse() (*options, *pflag.FlagSet) {
 
 func (o *options) serverFlags(f *pflag.FlagSet) {
 	f.StringVarP(&o.url, "url", "u", "", "the server's `URL`, http://localhost:8080 unless told otherwise")
-	f.StringVarP(&o.host, "host", "H", "", "the server's `host`, instead of a URL")
+	f.StringVarP(&o.host, "host", "H", "", "the server's `host`, instead of a URL; -h HOST is the same")
 	f.IntVarP(&o.port, "port", "p", 8080, "its port")
 	f.StringVar(&o.hostAddr, "hostaddr", "", "the `address` to connect to, while the certificate is that of the URL's host: 127.0.0.1 for root on the server's machine")
 	f.StringVar(&o.grpc, "grpc", "", "where the server takes and gives many rows, as `host:port`; its host and 8081 unless told otherwise")

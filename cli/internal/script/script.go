@@ -23,6 +23,10 @@ type Piece struct {
 	Before string
 	// Line is the first one of the piece, from 1.
 	Line int
+	// Transaction counts those of a Reader, from 1: the one that the piece is, or that a command stands in. It is 0 for other pieces.
+	Transaction int
+	// Gathered are the whole statements above a command in a transaction. The transaction's Text will begin with them.
+	Gathered string
 }
 
 // LineOf is the line on which the nth statement of a piece begins, from 1.
@@ -56,6 +60,8 @@ type Reader struct {
 	from int // the line on which the piece begins
 	// transaction says that a BEGIN waits for its end.
 	transaction bool
+	// transactions counts those that have begun. gathered is how much of text is whole statements of one, and the last statement begins there.
+	transactions, gathered int
 	// Skip passes over everything but conditions, such as \endif. It is set between lines.
 	Skip bool
 }
@@ -93,7 +99,7 @@ func (r *Reader) Open() string {
 func (r *Reader) Pass() { r.line++ }
 
 // Reset forgets the piece that has begun.
-func (r *Reader) Reset() { *r = Reader{line: r.line, Skip: r.Skip} }
+func (r *Reader) Reset() { *r = Reader{line: r.line, transactions: r.transactions, Skip: r.Skip} }
 
 // Add takes a line without its end and returns the pieces that are whole now.
 func (r *Reader) Add(line string) (whole []Piece) {
@@ -120,7 +126,7 @@ func (r *Reader) Add(line string) (whole []Piece) {
 		}
 		if r.at.open == 0 && line[i] == '\\' {
 			size := commandLength(line[i+1:])
-			whole = append(whole, r.command(strings.TrimSpace(line[i+1:i+1+size])))
+			whole = append(whole, r.command(strings.TrimSpace(line[i+1:i+1+size]))...)
 			i += 1 + size
 			if strings.HasPrefix(line[i:], separator) {
 				i += len(separator)
@@ -133,10 +139,8 @@ func (r *Reader) Add(line string) (whole []Piece) {
 		}
 		r.text.WriteString(line[i : i+n])
 		i += n
-		if end && r.ends() {
-			whole = append(whole, Piece{Kind: Statement, Text: strings.TrimSpace(r.text.String()), Line: r.from})
-			r.text.Reset()
-			r.transaction = false
+		if end {
+			whole = append(whole, r.semicolon()...)
 		}
 	}
 	if r.at.blank && r.at.open == 0 && !r.transaction { // a comment behind a statement begins no other one
@@ -183,28 +187,132 @@ func Name(command string) (name, arguments string) {
 var takers = map[string]bool{"g": true, "gx": true, "gset": true, "gexec": true, "gdesc": true, "crosstabview": true, "watch": true, "e": true, "edit": true, "r": true, "reset": true}
 
 // command makes a piece of a command. What stands before it stays where it is, unless the command takes it.
-func (r *Reader) command(text string) Piece {
-	p := Piece{Kind: Command, Text: text, Line: r.line}
+func (r *Reader) command(text string) []Piece {
+	p := r.commandAt(text, r.line)
 	if !r.at.blank || r.transaction {
 		p.Before = strings.TrimSpace(r.text.String())
 	}
-	if name, _ := Name(text); takers[strings.TrimRight(name, ";")] {
+	name, arguments := Name(text)
+	name = strings.TrimRight(name, ";")
+	sends := (name == "g" || name == "gx") && arguments == "" && !r.at.blank
+	switch {
+	case !takers[name]:
+		return []Piece{p}
+	case sends && (r.transaction || r.begins() || r.copies() != ""): // it stands for a semicolon
+		r.text.WriteString(";")
+		return r.semicolon()
+	case !r.transaction || name == "e" || name == "edit": // the editor gives all of it back
 		r.Reset()
 		r.from = r.line
+		return []Piece{p}
+	}
+	// The transaction stays open: without it, the statements that follow would be committed one by one.
+	p.Before = strings.TrimSpace(r.text.String()[r.gathered:])
+	if name == "r" || name == "reset" || name == "gdesc" {
+		r.drop()
+		return []Piece{p}
+	}
+	r.text.WriteString(";")
+	return append([]Piece{p}, r.semicolon()...)
+}
+
+func (r *Reader) commandAt(text string, line int) Piece {
+	p := Piece{Kind: Command, Text: text, Line: line}
+	if r.transaction {
+		p.Transaction, p.Gathered = r.transactions, strings.TrimSpace(r.text.String()[:r.gathered])
 	}
 	return p
+}
+
+// drop forgets the last statement, and keeps its lines for the places of errors.
+func (r *Reader) drop() {
+	text := r.text.String()
+	r.text.Reset()
+	r.text.WriteString(text[:r.gathered] + strings.Repeat("\n", strings.Count(text[r.gathered:], "\n")))
+	r.at.words, r.at.blank = nil, true
+}
+
+// semicolon takes the end of a statement, and returns the piece that is whole by it, if there is one.
+func (r *Reader) semicolon() []Piece {
+	if text := r.copies(); text != "" {
+		p := r.commandAt(text, r.line-strings.Count(text, "\n"))
+		r.drop()
+		return []Piece{p}
+	}
+	within := r.transaction
+	if !r.ends() {
+		if r.gathered = r.text.Len(); r.transaction && !within {
+			r.transactions++
+		}
+		return nil
+	}
+	p := Piece{Kind: Statement, Text: strings.TrimSpace(r.text.String()), Line: r.from}
+	if within {
+		p.Transaction = r.transactions
+	}
+	r.text.Reset()
+	r.transaction, r.gathered = false, 0
+	return []Piece{p}
+}
+
+// copies returns the last statement as the command \copy, if it is a COPY whose rows the shell has or gets, as in pg_dump's files. It is empty for others.
+func (r *Reader) copies() string {
+	if len(r.at.words) == 0 || r.at.words[0] != "copy" {
+		return ""
+	}
+	var text strings.Builder
+	for _, t := range Tokens(r.text.String()[r.gathered:]) {
+		if t.Kind == Comment {
+			t.Text = " " + strings.Repeat("\n", strings.Count(t.Text, "\n"))
+		}
+		text.WriteString(t.Text)
+	}
+	sql := strings.TrimSpace(text.String())
+	if len(sql) < len("copy") || !strings.EqualFold(sql[:len("copy")], "copy") || !RowsFollow(sql) && !hasStream(sql, "to", "stdout") {
+		return ""
+	}
+	return "copy " + sql[len("copy"):]
+}
+
+// RowsFollow reports whether a COPY, or the arguments of \copy, say FROM STDIN: the next lines are rows then, whatever else is wrong with it.
+func RowsFollow(sql string) bool { return hasStream(sql, "from", "stdin") }
+
+func hasStream(sql, direction, stream string) bool {
+	tokens := Tokens(sql)
+	words, depth := SQL(tokens).Words(len(tokens)), 0
+	for i, t := range words {
+		switch {
+		case t.Is("("):
+			depth++
+		case t.Is(")"):
+			depth--
+		case depth == 0 && t.Is("from", "to"):
+			rest := words[i+1:]
+			return t.Is(direction) && len(rest) > 0 && rest[0].Is(stream) && (len(rest) == 1 || rest[1].Kind != Symbol || rest[1].Is("(", ";")) // stdin.csv is a file
+		}
+	}
+	return false
 }
 
 // Flush returns what is left when the input has ended: its last statement may lack the semicolon.
 func (r *Reader) Flush() (last Piece, ok bool) {
 	defer r.Reset()
+	if text := r.copies(); text != "" {
+		return r.commandAt(text, r.from), true
+	}
 	return Piece{Kind: Statement, Text: strings.TrimSpace(r.text.String()), Line: r.from}, r.Pending() && !r.at.blank
+}
+
+// begins reports whether the last statement begins a transaction.
+func (r *Reader) begins() bool {
+	words := r.at.words
+	return len(words) > 0 && words[0] == "begin" || len(words) > 1 && words[0] == "start" && words[1] == "transaction"
 }
 
 // ends reports whether a semicolon ends the piece: that of an empty statement does not, nor those within a transaction.
 func (r *Reader) ends() bool {
 	words := r.at.words
-	empty := r.at.blank
+	empty, begins := r.at.blank, r.begins()
 	r.at.words, r.at.blank = nil, true
 	first := ""
 	if len(words) > 0 {
@@ -216,7 +324,7 @@ func (r *Reader) ends() bool {
 		return false
 	case r.transaction:
 		return first == "commit" || first == "end" || first == "rollback" && (len(words) < 2 || words[1] != "to") || first == "abort"
-	case first == "begin" || first == "start" && len(words) > 1 && words[1] == "transaction":
+	case begins:
 		r.transaction = true
 		return false
 	}

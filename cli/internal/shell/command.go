@@ -25,6 +25,8 @@ type call struct {
 	before string
 	// more: the name ended in a plus.
 	more bool
+	// rows follow a \copy from stdin; nil for other commands.
+	rows *followingLines
 }
 
 // command is one of the shell's own.
@@ -96,7 +98,7 @@ func fileCommands() []command {
 		{[]string{"import"}, "FILE [TABLE]", "a file into a table, as kalam import does", program("import")},
 		{[]string{"export"}, "TABLE|'SELECT …' FILE", "rows into a file, as kalam export does", program("export")},
 		{[]string{"copy"}, "TABLE from FILE|stdin", "import a file, or the lines that follow", (*Shell).copy},
-		{[]string{"copy"}, "TABLE|(SELECT …) to FILE", "csv, tsv, json, jsonl or parquet", (*Shell).copy},
+		{[]string{"copy"}, "TABLE|(SELECT …) to FILE", "text, csv, tsv, json, jsonl, parquet or xlsx", (*Shell).copy},
 		{[]string{"set"}, "[NAME [VALUE]]", "a variable: :name, :'text', :\"column\"", (*Shell).set},
 		{[]string{"unset"}, "NAME", "forget it", (*Shell).unset},
 		{[]string{"prompt"}, "[TEXT] NAME", "ask for its value", (*Shell).prompt},
@@ -195,11 +197,20 @@ func (s *Shell) command(ctx context.Context, p script.Piece) error {
 	if c.before == "" {
 		c.before = s.last
 	}
+	if c.name == "copy" && s.rows != nil && script.RowsFollow(script.Expand(c.arguments, s.Variable)) {
+		c.rows = s.rows()
+		defer s.passOver(ctx, c.rows)
+	}
+	s.settle(p)
 	meant := or(synonyms, c.name)
 	for _, known := range commands {
-		if slices.Contains(known.names, meant) {
-			return known.run(s, ctx, c)
+		if !slices.Contains(known.names, meant) {
+			continue
 		}
+		if err := s.inOrder(known.names[0], c, p.Transaction != 0); err != nil {
+			return err
+		}
+		return known.run(s, ctx, c)
 	}
 	if instead, known := notBuilt[c.name]; known {
 		return fmt.Errorf(`\%s is not built: %s`, c.name, instead)
@@ -371,9 +382,15 @@ func withCode(err error) string {
 }
 
 func (s *Shell) as(ctx context.Context, c call) error {
-	user, sql, _ := strings.Cut(c.arguments, " ")
+	user, sql := script.Name(c.arguments)
 	if sql == "" {
 		return errors.New(`\as needs a user and a statement: \as alice SELECT * FROM app.messages`)
+	}
+	if name, _ := script.Name(sql); strings.HasPrefix(name, `\`) {
+		if slices.Contains([]string{`\watch`, `\subscribe`, `\live`}, name) {
+			return fmt.Errorf(`a live query has the rows of the account that is logged in: \c - %s goes on as that one. EXECUTE AS USER %s (SELECT …) \watch 2 asks every 2 seconds`, user, Literal(strings.Trim(user, `'"`)))
+		}
+		return fmt.Errorf(`\as takes a statement, not the command %s: \c - %s goes on as that account, and \import and \export take --user`, name, user)
 	}
 	return s.statement(ctx, "EXECUTE AS USER "+Literal(strings.Trim(user, `'"`))+" ("+sql+")")
 }

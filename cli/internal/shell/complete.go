@@ -95,6 +95,8 @@ func (c *completer) candidates(before []string, word, line string) []string {
 		return out
 	case slices.Contains([]string{`\format`, "format"}, last):
 		return render.Formats
+	case last == `\as`, last == `\password`, len(before) == 2 && (before[0] == `\c` || before[0] == `\connect`):
+		return c.shell.accountNames(c.ctx)
 	case last == `\pset`:
 		return psetNames
 	case last == `\h`:
@@ -191,6 +193,21 @@ func (s *Shell) known(ctx context.Context) map[string][]string {
 		s.names.columns[table] = append(s.names.columns[table], column)
 	}
 	return s.names.columns
+}
+
+// accountNames are asked for at each tab, which is rare. An account that may not list them gets none.
+func (s *Shell) accountNames(ctx context.Context) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
+	defer cancel()
+	results, err := s.Client.Run(ctx, accounts.sql, s.Namespace)
+	if err != nil || len(results) == 0 {
+		return nil
+	}
+	ids := results[0].Only("user_id")
+	for _, row := range ids.Rows {
+		names = append(names, ids.Text(row, 0))
+	}
+	return names
 }
 
 // forget makes the next tab ask again.

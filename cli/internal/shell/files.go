@@ -1,6 +1,8 @@
 package shell
 
 import (
+	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,6 +13,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 // includesMax is how deep files may include each other.
@@ -58,6 +64,34 @@ func (s *Shell) File(ctx context.Context, path string) error {
 		return nil
 	}
 	return err
+}
+
+// decoded reads UTF-16 and UTF-32, as programs of Windows save them, as UTF-8. Any other text keeps its bytes, but for a byte order mark: an import's
+// guess of a code page would change values unseen.
+func decoded(r io.Reader) *bufio.Reader {
+	const mark = "\ufeff"
+	in := bufio.NewReader(r)
+	head, _ := in.Peek(2) // no more, as a program may wait for the answer to a short line; an error comes again
+	if len(head) == 2 && (head[0] == 0 || head[1] == 0 || head[0] >= mark[0]) {
+		head, _ = in.Peek(4)
+	}
+	var e encoding.Encoding
+	switch text := string(head); {
+	case bytes.HasPrefix(head, []byte(mark)):
+		_, _ = in.Discard(len(mark)) // it is in the buffer
+		return in
+	case len(head) < 4:
+		return in
+	case text == "\xFF\xFE\x00\x00", text == "\x00\x00\xFE\xFF":
+		e = utf32.UTF32(utf32.LittleEndian, utf32.UseBOM)
+	case text[:2] == "\xFF\xFE", text[:2] == "\xFE\xFF", text[0] != 0 && text[1] == 0 && text[3] == 0:
+		e = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
+	case text[0] == 0 && text[1] != 0 && text[2] == 0:
+		e = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+	default:
+		return in
+	}
+	return bufio.NewReader(e.NewDecoder().Reader(in))
 }
 
 // open opens what a command names: a file, or a program behind a bar. done must be called when all is written.

@@ -3,6 +3,7 @@ package shell
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -25,7 +26,15 @@ func (s *Shell) Terminal(ctx context.Context) error {
 		}
 		return in.Line(question)
 	}
-	s.line = func() (string, error) { return in.Line(">> ") }
+	s.rows = func() *followingLines {
+		return &followingLines{typed: true, next: func() (string, error) {
+			line, err := in.Line(">> ")
+			if errors.Is(err, lineedit.ErrEnd) {
+				err = io.EOF
+			}
+			return line + "\n", err
+		}}
+	}
 	// From the end of a line on Ctrl-C is a signal, which would end the shell if it came before the statement listens.
 	s.interrupts = make(chan os.Signal, 1)
 	signal.Notify(s.interrupts, os.Interrupt)

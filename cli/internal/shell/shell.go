@@ -56,8 +56,11 @@ type Shell struct {
 	gathered  *transaction // not nil: statements are kept for it
 	place     string       // of the statement in a script
 	script    string       // the file that is run, if it is one
-	// line reads the next line of a script or of a person, for \copy from stdin.
-	line func() (string, error)
+	// begun is what is known of the transaction whose BEGIN waits for its end.
+	begun begun
+	// rows are the next lines of a script or of a person, for \copy from stdin.
+	rows  func() *followingLines
+	stdin *bufio.Reader // input makes it
 	// person answers a question at the terminal; nil when there is none
 	person func(question string, hidden bool) (string, error)
 	edited string // what \e has left, to be run as if it was typed
@@ -87,19 +90,45 @@ var (
 
 // Script runs everything in r. name stands in errors, with the line.
 func (s *Shell) Script(ctx context.Context, name string, r io.Reader) error {
-	var pieces script.Reader
-	in := bufio.NewReader(r)
-	failed := false
-	before := s.line
-	s.line = func() (string, error) {
+	return s.lines(ctx, name, decoded(r), false)
+}
+
+// Given runs the text of -c. As in psql, the rows of a \copy from stdin at its end are those of the program's input.
+func (s *Shell) Given(ctx context.Context, text string) error {
+	return s.lines(ctx, "-c", bufio.NewReader(strings.NewReader(text)), true)
+}
+
+// input is the program's, for rows. One \copy leaves to the next what stands behind its own.
+func (s *Shell) input() *bufio.Reader {
+	if s.stdin == nil {
+		s.stdin = bufio.NewReader(os.Stdin)
+	}
+	return s.stdin
+}
+
+// following are the next lines of a script, as rows.
+func following(in *bufio.Reader, pieces *script.Reader) *followingLines {
+	return &followingLines{next: func() (string, error) {
 		line, err := in.ReadString('\n')
 		if errors.Is(err, io.EOF) && line != "" {
 			err = nil
 		}
 		pieces.Pass()
-		return strings.TrimRight(line, "\r\n"), err
+		return line, err
+	}}
+}
+
+func (s *Shell) lines(ctx context.Context, name string, in *bufio.Reader, given bool) error {
+	var pieces script.Reader
+	failed := false
+	before := s.rows
+	s.rows = func() *followingLines {
+		if given && atEnd(in) {
+			return &followingLines{next: following(s.input(), &script.Reader{}).next, apart: true}
+		}
+		return following(in, &pieces)
 	}
-	defer func() { s.line = before }()
+	defer func() { s.rows, s.begun = before, begun{} }()
 	outer := s.outer
 	s.outer = len(s.branches)
 	defer func() { s.branches, s.outer = s.branches[:s.outer], outer }()
@@ -141,6 +170,11 @@ func (s *Shell) Script(ctx context.Context, name string, r io.Reader) error {
 		return ErrFailed
 	}
 	return nil
+}
+
+func atEnd(in *bufio.Reader) bool {
+	_, err := in.Peek(1)
+	return err != nil
 }
 
 // named is a line that is a variable only.
@@ -235,6 +269,9 @@ func (s *Shell) do(ctx context.Context, p script.Piece) error {
 	if p.Kind == script.Command {
 		return s.command(ctx, p)
 	}
+	if p.Transaction != 0 {
+		return s.commit(ctx, p)
+	}
 	return s.statement(ctx, p.Text)
 }
 
@@ -256,7 +293,11 @@ var defines = regexp.MustCompile(`(?i)\b(use|create|alter|drop)\b`)
 // run sends SQL with its variables put in.
 func (s *Shell) run(ctx context.Context, sql string) ([]api.Result, error) {
 	s.last = sql
-	sql = script.Expand(sql, s.Variable)
+	return s.send(ctx, script.Expand(sql, s.Variable))
+}
+
+// send sends SQL as it is, or keeps it for the transaction of Together.
+func (s *Shell) send(ctx context.Context, sql string) ([]api.Result, error) {
 	if s.echo("queries") {
 		_ = s.say("%s", sql) // the result reports it, too
 	}

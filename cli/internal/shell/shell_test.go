@@ -107,10 +107,10 @@ func TestCopyOptions(t *testing.T) {
 	for text, want := range map[string]copyOptions{
 		"":           {},
 		"csv header": {format: "csv", header: "yes"},
-		"WITH (FORMAT csv, HEADER true, NULL 'x y')":  {format: "csv", header: "yes", null: "x y"},
+		"WITH (FORMAT csv, HEADER true, NULL 'x y')":  {format: "csv", header: "yes", null: "x y", nullSaid: true},
 		"with delimiter ';' csv header false":         {format: "csv", header: "no", delimiter: ";"},
-		`with (delimiter E'\t', null 'n', quote '"')`: {delimiter: `\t`, null: "n"},
-		"(format 'text')":                             {format: "tsv"},
+		`with (delimiter E'\t', null 'n', quote '"')`: {delimiter: "\t", null: "n", nullSaid: true},
+		"(format 'text')":                             {format: "text"},
 	} {
 		if got, err := readCopyOptions(text); err != nil || got != want {
 			t.Errorf("%q: %+v, %v", text, got, err)
