@@ -26,6 +26,7 @@ type Index struct {
 func (x *Index) Places() []int { return x.places }
 
 func (t *Table) findPlaces() {
+	t.Indexes = slices.Clone(t.Indexes) // t may be a copy of a table that others read
 	for n := range t.Indexes {
 		x := &t.Indexes[n]
 		x.places = make([]int, 0, len(x.Columns))
