@@ -30,6 +30,9 @@ func (r *Runner) View(ctx context.Context, env plan.Env, s *sqlfront.CreateView)
 	if v.Query, v.Sources, err = viewquery.Stored(state, s.Stored, names); err != nil {
 		return nil, err
 	}
+	if err := r.checkStored(ctx, env, v.GetQuery()); err != nil {
+		return nil, err
+	}
 	if len(s.Columns) > schema.NumFields() {
 		return nil, dberr.New(dberr.InvalidSQL, "CREATE VIEW specifies more column names than columns: %d and %d", len(s.Columns), schema.NumFields())
 	}
@@ -45,6 +48,19 @@ func (r *Runner) View(ctx context.Context, env plan.Env, s *sqlfront.CreateView)
 		v.Columns = append(v.Columns, p)
 	}
 	return v, nil
+}
+
+// checkStored refuses a view that could not be read. Its text has a table before each column, which fails where a subquery's table hides one of the same alias.
+func (r *Runner) checkStored(ctx context.Context, env plan.Env, text string) error {
+	tree, err := sqlfront.ParseView(text)
+	if err != nil {
+		return err
+	}
+	_, err = r.Describe(ctx, env, &sqlfront.Select{Tree: tree, Declared: true})
+	if dberr.Is(err, dberr.ColumnNotFound) {
+		return dberr.New(dberr.Unsupported, "a subquery of the view names a column of an outer table that has the alias of its own: give each table another alias")
+	}
+	return nil // all else was checked with the text as it was written
 }
 
 // viewColumn is a result as the column of a view: its name and type. What else is known of a table's column is no rule for the view.

@@ -65,6 +65,11 @@ func (p *planning) noteScan(v *pg.RangeVar, s *plan.Scan) {
 	t := viewquery.Table{Namespace: s.Namespace(), Name: s.Name()}
 	if s.Table != nil {
 		t.ID = s.Table.ID
+		for at := range v.GetAlias().GetColnames() {
+			if id := storedColumn(s, at); id != 0 {
+				t.Renamed = append(t.Renamed, id)
+			}
+		}
 	}
 	p.noteTable(v, t)
 }
@@ -86,12 +91,17 @@ func (p *planning) noteColumn(v *scope.Visible, location int32) {
 	case v.Item.View != nil:
 		c.Of, c.ID = v.Item.View.GetId(), uint32(v.At)+1
 	case v.Item.Scan != nil && v.Item.Scan.Table != nil:
-		c.Of = v.Item.Scan.Table.ID
-		if of := visibleColumn(v.Item.Scan, v.At); of != nil && !scope.IsSystem(of) && of.ID != catalog.UserIDColumnID {
-			c.ID = of.ID
-		}
+		c.Of, c.ID = v.Item.Scan.Table.ID, storedColumn(v.Item.Scan, v.At)
 	}
 	p.names.Columns[location] = append(p.names.Columns[location], c)
+}
+
+// storedColumn is the id of a table's own column by its place; 0 for the server's columns.
+func storedColumn(s *plan.Scan, at int) uint32 {
+	if of := visibleColumn(s, at); of != nil && !scope.IsSystem(of) && of.ID != catalog.UserIDColumnID {
+		return of.ID
+	}
+	return 0
 }
 
 // visibleColumn is a column of a table by its place among those that can be named.

@@ -1,6 +1,7 @@
 package viewquery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -97,16 +98,19 @@ func merge(q, inner *pg.SelectStmt, view *catalogv1.View, hidden func(string) bo
 	if cuts && !(plain && out.GetWhereClause() == nil && len(out.GetSortClause()) == 0 && out.GetLimitCount() == nil && out.GetLimitOffset() == nil) {
 		return nil
 	}
+	if len(inner.GetSortClause()) > 0 && takesOrder(out) {
+		return nil
+	}
 	m.results(out)
 	m.all(out)
 	if m.failed {
 		return nil
 	}
 	if plain && len(out.GetSortClause()) == 0 {
-		out.SortClause = m.ordered(inner.GetSortClause())
+		out.SortClause = m.ordered(inner)
 	}
 	if cuts {
-		out.LimitCount, out.LimitOffset = inner.GetLimitCount(), inner.GetLimitOffset()
+		out.LimitCount, out.LimitOffset, out.LimitOption = inner.GetLimitCount(), inner.GetLimitOffset(), inner.GetLimitOption()
 	}
 	out.WhereClause = ast.And(append(ast.Conjuncts(bare(inner.GetWhereClause())), ast.Conjuncts(out.GetWhereClause())...))
 	from := inner.GetFromClause()[0]
@@ -321,22 +325,50 @@ func (m *merging) rename(n *pg.Node) {
 	})
 }
 
-// ordered is the view's ORDER BY with the reader's name for it.
-func (m *merging) ordered(sorts []*pg.Node) []*pg.Node {
-	for _, n := range sorts {
-		ast.Walk(n, func(msg proto.Message) bool {
-			if ref, ok := msg.(*pg.ColumnRef); ok {
-				parts, _ := ast.Path(ref)
-				name := parts[len(parts)-1]
-				if i := slices.IndexFunc(m.columns, func(c shown) bool { return c.name == name }); len(parts) == 1 && i >= 0 { // a result comes first
-					name = m.columns[i].of
-				}
-				ref.Fields = ast.Column(m.alias, name).GetColumnRef().GetFields()
-			}
-			return true
+// ordered is the view's ORDER BY in the table's columns: the reader's query has other results, so their names and numbers would mean something else there.
+func (m *merging) ordered(inner *pg.SelectStmt) []*pg.Node {
+	for _, n := range inner.GetSortClause() {
+		by := n.GetSortBy()
+		if at := resultMeant(inner, by.GetNode()); at >= 0 {
+			by.Node = ast.Column(m.alias, m.columns[at].of)
+			continue
+		}
+		ast.WalkColumns(by.GetNode(), func(ref *pg.ColumnRef) {
+			parts, _ := ast.Path(ref)
+			ref.Fields = ast.Column(m.alias, parts[len(parts)-1]).GetColumnRef().GetFields()
 		})
 	}
-	return sorts
+	return inner.GetSortClause()
+}
+
+// resultMeant is the place, from 0, of the result that an item of ORDER BY or GROUP BY names by its number or its name alone; -1 when it names none.
+func resultMeant(q *pg.SelectStmt, item *pg.Node) int {
+	if number := int(item.GetAConst().GetIval().GetIval()); number >= 1 && number <= len(q.GetTargetList()) {
+		return number - 1
+	}
+	parts, star := ast.Path(item.GetColumnRef())
+	if star || len(parts) != 1 {
+		return -1
+	}
+	return slices.IndexFunc(q.GetTargetList(), func(n *pg.Node) bool {
+		return catalog.SameName(parts[0], cmp.Or(n.GetResTarget().GetName(), ast.ResultName(n.GetResTarget().GetVal())))
+	})
+}
+
+// unordered are the aggregates whose answers do not depend on the order of their rows.
+var unordered = map[string]bool{"count": true, "sum": true, "avg": true, "min": true, "max": true, "bool_and": true, "bool_or": true, "every": true}
+
+// takesOrder reports whether a query's answer depends on the order in which rows come to it, as that of string_agg does.
+func takesOrder(q *pg.SelectStmt) bool {
+	takes := slices.ContainsFunc(q.GetDistinctClause(), func(n *pg.Node) bool { return n.GetNode() != nil }) // DISTINCT ON
+	ast.Walk(q, func(m proto.Message) bool {
+		if f, ok := m.(*pg.FuncCall); ok {
+			name := ast.FunctionName(f)
+			takes = takes || f.GetOver() != nil || enginecall.IsAggregate(name) && !unordered[name]
+		}
+		return !takes
+	})
+	return takes
 }
 
 // bare takes the table's name from before the columns of a condition: there is one table, which gets another name.

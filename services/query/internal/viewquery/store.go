@@ -23,6 +23,8 @@ type Names struct {
 type Table struct {
 	ID              uint32
 	Namespace, Name string
+	// Renamed are the ids of the columns that a list of aliases covers. It goes by places, so none of them may go.
+	Renamed []uint32
 }
 
 // Column is a column that a name means; a star means several.
@@ -81,6 +83,7 @@ func (w *writer) message(m proto.Message) {
 	switch n := m.(type) {
 	case *pg.SelectStmt:
 		w.results(n)
+		w.groups(n)
 	case *pg.ColumnRef:
 		w.column(n)
 	case *pg.RangeVar:
@@ -104,9 +107,15 @@ func (w *writer) message(m proto.Message) {
 }
 
 func (w *writer) source(t Table) {
-	if t.ID != 0 && w.sourceOf(t.ID) == nil {
-		w.sources = append(w.sources, &catalogv1.ViewSource{Id: t.ID, Namespace: t.Namespace, Name: t.Name})
+	if t.ID == 0 {
+		return
 	}
+	s := w.sourceOf(t.ID)
+	if s == nil {
+		s = &catalogv1.ViewSource{Id: t.ID, Namespace: t.Namespace, Name: t.Name}
+		w.sources = append(w.sources, s)
+	}
+	s.ColumnIds = append(s.ColumnIds, t.Renamed...)
 }
 
 func (w *writer) sourceOf(id uint32) *catalogv1.ViewSource {
@@ -149,6 +158,16 @@ func (w *writer) results(q *pg.SelectStmt) {
 		}
 	}
 	q.TargetList = list
+}
+
+// groups has GROUP BY name results by their numbers: a column of the same name that a table gets later would come first.
+func (w *writer) groups(q *pg.SelectStmt) {
+	for i, n := range q.GetGroupClause() {
+		ref := n.GetColumnRef()
+		if at := resultMeant(q, n); at >= 0 && ref != nil && len(w.names.Columns[ref.GetLocation()]) == 0 {
+			q.GroupClause[i] = ast.Number(int64(at) + 1)
+		}
+	}
 }
 
 func (w *writer) reference(c Column) *pg.Node {

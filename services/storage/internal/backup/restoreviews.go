@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,7 +24,7 @@ func (r *restoringBackup) views() (views []*catalogv1.View, note string, err err
 	for id, t := range r.tables {
 		ids[id] = t.ID
 	}
-	skipped, missing := 0, 0
+	skipped, taken, missing := 0, 0, 0
 	for _, v := range all {
 		name, asked := r.named(v.GetNamespace())
 		if !asked {
@@ -32,6 +33,10 @@ func (r *restoringBackup) views() (views []*catalogv1.View, note string, err err
 		if there := r.viewNamed(name, v.GetName()); there != nil && r.params.IfNotExists {
 			ids[v.GetId()] = there.GetId()
 			skipped++
+			continue
+		}
+		if r.params.IfNotExists && r.tableNamed(name, v.GetName()) != nil {
+			taken++
 			continue
 		}
 		if !r.readable(v, ids, cluster == r.d.ClusterID) {
@@ -51,8 +56,11 @@ func (r *restoringBackup) views() (views []*catalogv1.View, note string, err err
 	if skipped > 0 {
 		note += fmt.Sprintf(" (%d views exist and were left as they are)", skipped)
 	}
+	if taken > 0 {
+		note += fmt.Sprintf(" (%d views are missing, as tables have their names)", taken)
+	}
 	if missing > 0 {
-		note += fmt.Sprintf(" (%d views are missing, as tables that they read were not restored: CREATE VIEW)", missing)
+		note += fmt.Sprintf(" (%d views are missing, as what they read is not there: CREATE VIEW)", missing)
 	}
 	return views, note, nil
 }
@@ -64,17 +72,35 @@ func (r *restoringBackup) readable(v *catalogv1.View, ids map[uint32]uint32, sam
 			s.Id = id
 			continue
 		}
-		if _, there := r.node.Catalog.Table(s.GetId()); there && sameCluster {
-			continue
-		}
-		_, tables := r.node.Catalog.Entries(s.GetNamespace())
-		i := slices.IndexFunc(tables, func(t *catalogv1.Table) bool { return t.GetName() == s.GetName() })
-		if i < 0 {
+		if !r.findSource(s, sameCluster) {
 			return false
 		}
-		s.Id, s.ColumnIds = tables[i].GetId(), nil // its columns may have other ids
 	}
 	return true
+}
+
+// findSource looks for a table or view that is not in the backup: by its id in the cluster that made the backup, else by its name.
+func (r *restoringBackup) findSource(s *catalogv1.ViewSource, sameCluster bool) bool {
+	if t, there := r.node.Catalog.Table(s.GetId()); there && sameCluster {
+		return !slices.ContainsFunc(s.GetColumnIds(), func(id uint32) bool {
+			_, kept := t.AnyColumn(id)
+			return !kept
+		})
+	}
+	if sameCluster && slices.ContainsFunc(r.node.Catalog.Views(), func(v *catalogv1.View) bool { return v.GetId() == s.GetId() }) {
+		return true
+	}
+	s.Id = cmp.Or(r.tableNamed(s.GetNamespace(), s.GetName()).GetId(), r.viewNamed(s.GetNamespace(), s.GetName()).GetId())
+	s.ColumnIds = nil // its columns may have other ids
+	return s.GetId() != 0
+}
+
+func (r *restoringBackup) tableNamed(namespace, name string) *catalogv1.Table {
+	_, tables := r.node.Catalog.Entries(namespace)
+	if i := slices.IndexFunc(tables, func(t *catalogv1.Table) bool { return t.GetName() == name }); i >= 0 {
+		return tables[i]
+	}
+	return nil
 }
 
 func (r *restoringBackup) viewNamed(namespace, name string) *catalogv1.View {
