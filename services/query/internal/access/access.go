@@ -200,6 +200,16 @@ func Alter(id catalog.Identity, t *catalog.Table) error {
 	return named(Can(id.Role, AlterAnyTable), t)
 }
 
+// AddCheck decides who may add a CHECK constraint to a table that may have rows. Whether they meet a condition tells what is in them, so it is for
+// administrators, and for an account that reads all rows of a SHARED table.
+func AddCheck(id catalog.Identity, t *catalog.Table) error {
+	if Can(id.Role, AlterAnyTable) == nil || !t.Kind.PerUser() && !t.Guards(id.Role) && Read(id, t) == nil {
+		return nil
+	}
+	return dberr.New(dberr.PermissionDenied, "permission denied: role %s may not add a CHECK constraint to %s, which may have rows that it cannot read: "+
+		"write it into CREATE TABLE, or have an account with the role dba add it", nameOf(id.Role), t.QualifiedName())
+}
+
 // asTargets is spec 1.13: whom a role may act as. Self is always allowed.
 var asTargets = map[catalog.Role][]catalog.Role{
 	catalog.RoleService: {catalog.RoleService, catalog.RoleUser},

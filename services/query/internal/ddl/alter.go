@@ -55,6 +55,9 @@ func (d *DDL) rebound(ctx context.Context, change func(attempt int) (string, err
 
 func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace string, s *sqlfront.AlterTable, attempt int) (string, error) {
 	t, ok := d.Catalog.State().Table(namespace, s.Table.Name)
+	if v, is := d.Catalog.State().View(namespace, s.Table.Name); is {
+		return "", dberr.New(dberr.InvalidOperation, "\"%s\" is not a table: it is a view, which ALTER VIEW changes", catalog.ViewName(v))
+	}
 	if !ok && s.IfExists {
 		return fmt.Sprintf("Table %s.%s does not exist", namespace, s.Table.Name), nil
 	}
@@ -65,6 +68,9 @@ func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace stri
 		return "", d.Catalog.State().NoTable(namespace, s.Table.Name)
 	}
 	if err := access.Alter(id, t); err != nil && !renamed {
+		return "", err
+	}
+	if err := d.mayAddChecks(id, t, s); err != nil {
 		return "", err
 	}
 	cmd, asking, what, err := d.changes(id, t, s)
@@ -86,6 +92,9 @@ func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace stri
 	version := resp.GetTable().GetSchemaVersion()
 	if asking != nil {
 		waited, now, err := d.awaitRows(ctx, resp.GetTable(), asking)
+		if err != nil && len(cmd.GetMore()) > 0 {
+			err = dberr.New(dberr.CodeOf(err), "%w; the statement's other changes are made", err)
+		}
 		if err != nil {
 			return "", err
 		}
@@ -118,7 +127,7 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 		}
 		return nil
 	}
-	next := t // with the columns and constraints that the statement adds
+	next := t // with the columns and constraints that the statement has added and dropped so far
 	for i := range s.Changes {
 		c := &s.Changes[i]
 		if text := needless(t, c); text != "" {
@@ -149,9 +158,7 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 			if err := add(one, text, d.asksForNotNull(c)); err != nil {
 				return nil, nil, "", err
 			}
-			if c.Add != nil {
-				next = withColumn(next, c.Add)
-			}
+			next = withColumns(next, c)
 		}
 		for j := range c.Checks {
 			changed := *next

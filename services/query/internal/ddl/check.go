@@ -49,13 +49,25 @@ func checkName(t *catalog.Table, c *catalog.Check) string {
 	})
 }
 
-// withColumn is the table with a column that the same statement adds.
-func withColumn(t *catalog.Table, c *catalog.Column) *catalog.Table {
-	next, added := *t, *c
-	added.ID = t.NextColumnID
-	next.NextColumnID++
-	next.Columns = append(slices.Clip(t.Columns), added)
+// withColumns is the table with the column that a change adds, and without the one that it drops.
+func withColumns(t *catalog.Table, c *sqlfront.TableChange) *catalog.Table {
+	next := *t
+	next.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(o catalog.Column) bool { return !o.PrimaryKey && catalog.SameName(o.Name, c.Drop) })
+	if c.Add != nil {
+		added := *c.Add
+		added.ID = t.NextColumnID
+		next.NextColumnID++
+		next.Columns = append(next.Columns, added)
+	}
 	return next.Index()
+}
+
+// mayAddChecks checks the right to the constraints that a statement adds. A table that the open transaction has made has the caller's rows alone.
+func (d *DDL) mayAddChecks(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTable) error {
+	if !slices.ContainsFunc(s.Changes, func(c sqlfront.TableChange) bool { return len(c.Checks) > 0 }) || d.Catalog.Stored(t) == nil {
+		return nil
+	}
+	return access.AddCheck(id, t)
 }
 
 // renamedInChecks are the constraints that name a column, with its new name in their texts.

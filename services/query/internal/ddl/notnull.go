@@ -28,7 +28,12 @@ func rowsJob(request requestid.ID, asking *catalogv1.AlterTable) string {
 
 // asksForNotNull reports whether a change makes a column NOT NULL that rows may have no value in.
 func (d *DDL) asksForNotNull(s *sqlfront.TableChange) bool {
-	return s.NotNull != nil && s.NotNull.NotNull || s.Modify != nil && s.Modify.NotNull != nil && *s.Modify.NotNull || d.NeedsNoRows(s)
+	return setsNotNull(s) || d.NeedsNoRows(s)
+}
+
+// setsNotNull reports whether a change makes a column NOT NULL that the table has.
+func setsNotNull(s *sqlfront.TableChange) bool {
+	return s.NotNull != nil && s.NotNull.NotNull || s.Modify != nil && s.Modify.NotNull != nil && *s.Modify.NotNull
 }
 
 // NeedsNoRows reports whether a column is added that only a table without rows can have: NOT NULL, and rows from before it would show nothing.

@@ -31,6 +31,9 @@ func (c converter) function(f *pg.FuncCall, depth int) (*exprv1.Expr, error) {
 		if name == "" {
 			return nil, c.unsupported(f.GetLocation(), "a function of a namespace")
 		}
+		if !ok {
+			return nil, c.unsupported(f.GetLocation(), "the function %s", strings.ToUpper(name))
+		}
 		return nil, c.unsupported(f.GetLocation(), "this form of the function %s", strings.ToUpper(name))
 	}
 	if known == "substring" {

@@ -292,6 +292,9 @@ func (c converter) operator(e *pg.A_Expr, depth int) (*exprv1.Expr, error) {
 		if array := e.GetRexpr().GetAArrayExpr(); array != nil && name == "=" && len(array.GetElements()) > 0 {
 			return c.call(depth, "in", append([]*ast.Node{e.GetLexpr()}, array.GetElements()...)...)
 		}
+		return nil, c.unsupported(e.GetLocation(), "ANY in another form than = ANY (ARRAY[…]), or IN (…),")
+	case pg.A_Expr_Kind_AEXPR_SIMILAR:
+		return nil, c.unsupported(e.GetLocation(), "SIMILAR TO")
 	case pg.A_Expr_Kind_AEXPR_BETWEEN, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN:
 		known := "between"
 		if e.GetKind() == pg.A_Expr_Kind_AEXPR_NOT_BETWEEN {

@@ -231,8 +231,13 @@ func (r *reader) constraintChange(source Source, table ast.Name) (Statement, err
 		if err != nil {
 			return nil, err
 		}
+		if r.raw(r.at(0)) == "," {
+			return nil, r.fail(dberr.Unsupported, 0, "DROP CONSTRAINT stands alone in its statement: BEGIN and COMMIT make several statements one change")
+		}
 		s.Indexes = []ast.Name{{Namespace: table.Namespace, Name: name}}
 		return r.dropEnd(s)
+	case r.word(0) == "rename" && r.word(1) == "constraint" && r.word(3) == "to":
+		return nil, r.fail(dberr.Unsupported, 0, "RENAME CONSTRAINT is not supported: drop it, and add it under the new name")
 	}
 	return nil, nil
 }

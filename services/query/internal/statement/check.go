@@ -58,6 +58,8 @@ func (e *Executor) check(ctx context.Context, c call, s sqlfront.Statement) erro
 	case *sqlfront.Later:
 		// Refused as not supported, whoever asks; in a batch before anything has run.
 		return unsupported(s)
+	case *sqlfront.Copy:
+		return dberr.New(dberr.Unsupported, "COPY needs PostgreSQL's protocol, as psql speaks it: kalam import and kalam export do the same with files")
 	}
 	if d := e.definition(s); d != nil {
 		return d.allowed(ctx, c)

@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/audit"
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
@@ -235,6 +236,9 @@ func (e *Executor) alterTable(ctx context.Context, c *call, s *sqlfront.AlterTab
 			return "", err
 		}
 	}
+	if err := e.tryAlter(ctx, c, s); err != nil {
+		return "", err
+	}
 	text, err := e.DDL.AlterTable(ctx, c.id, c.namespace, s)
 	if err != nil || s.Changes[0].Storage == "" {
 		return text, err
@@ -267,7 +271,7 @@ func (e *Executor) wantRows(ctx context.Context, c *call, name ast.Name, change 
 		if _, there := t.Column(change.Add.Name); there {
 			return nil // also when an earlier attempt of the request has added it
 		}
-		some, err := e.hasRow(ctx, c, t, "")
+		some, err := e.hasRow(ctx, c, t, "", "")
 		if some {
 			err = dberr.New(dberr.InvalidOperation, "column \"%s\": %s has rows, which would have no value in it: give a literal as its DEFAULT, or add it without NOT NULL",
 				change.Add.Name, t.QualifiedName())
@@ -282,22 +286,65 @@ func (e *Executor) wantRows(ctx context.Context, c *call, name ast.Name, change 
 	if !there || column.Type != m.Type || column.Modifier.Length > 0 && column.Modifier.Length <= m.Modifier.Length {
 		return nil
 	}
-	some, err := e.hasRow(ctx, c, t, fmt.Sprintf(` WHERE length("%s") > %d`, strings.ReplaceAll(column.Name, `"`, `""`), m.Modifier.Length))
+	some, err := e.hasRow(ctx, c, t, "", fmt.Sprintf(` WHERE length("%s") > %d`, strings.ReplaceAll(column.Name, `"`, `""`), m.Modifier.Length))
 	if some {
 		err = dberr.New(dberr.ValueOutOfRange, "column \"%s\": %s has rows with more than %d characters in it", column.Name, t.QualifiedName(), m.Modifier.Length)
 	}
 	return err
 }
 
-// hasRow reports whether a table has a row that matches, of whatever user.
-func (e *Executor) hasRow(ctx context.Context, c *call, t *catalog.Table, where string) (bool, error) {
+// tryAlter refuses a statement of several changes when rows stand against one of them. A draft of the catalog tells what the table
+// would be. Within a transaction the rows may yet change, and its COMMIT finds out.
+func (e *Executor) tryAlter(ctx context.Context, c *call, s *sqlfront.AlterTable) error {
+	before, ok := e.Catalog.State().Table(qualify(*c, s.Table), s.Table.Name)
+	if !ok || e.Catalog.IsDraft() || !ddl.MayFailPartly(s) {
+		return nil
+	}
+	id := requestid.New()
+	draft, err := e.Within(e.Catalog.Draft(id[:]))
+	if err != nil {
+		return err
+	}
+	if _, err := draft.DDL.AlterTable(ctx, c.id, c.namespace, s); err != nil {
+		return nil // the statement itself says so, or an earlier attempt of the request has made the changes
+	}
+	next, ok := draft.Catalog.State().Tables[before.ID]
+	if !ok {
+		return nil
+	}
+	obstacle, err := ddl.ObstacleTo(before, next)
+	if err != nil || obstacle == nil {
+		return err
+	}
+	switch some, err := e.hasRow(ctx, c, before, obstacle.Columns, " WHERE "+obstacle.Where); {
+	case some:
+		return obstacle.Err
+	case err != nil && !dberr.Is(err, dberr.Unsupported): // its text may quote a row of another user
+		return dberr.New(dberr.CodeOf(err), "nothing was changed, as not all rows of %s could be looked at: make the column NOT NULL, or add the CHECK, by a statement of its own", before.QualifiedName())
+	}
+	return nil
+}
+
+// hasRow reports whether a table has a row that matches, of whatever user. columns, if not empty, is a select list whose results the condition names.
+func (e *Executor) hasRow(ctx context.Context, c *call, t *catalog.Table, columns, where string) (bool, error) {
+	stored := e.Catalog.Stored(t)
+	if stored != nil && stored.SchemaVersion != t.SchemaVersion { // the transaction has altered the table, which storage does not know yet
+		outside, err := e.Within(e.Catalog.Base())
+		if err != nil {
+			return false, err
+		}
+		return outside.hasRow(ctx, c, stored, columns, where)
+	}
 	from := fmt.Sprintf(`"%s"."%s"`, t.Namespace, t.Name)
-	made := e.Catalog.IsDraft() && e.Catalog.Stored(t) == nil // only the transaction has the table, and nothing in it but its own rows
+	made := stored == nil // only the transaction has the table, and nothing in it but its own rows
 	switch {
 	case made && !c.transaction.Wrote(func(table uint32) bool { return table == t.ID }):
 		return false, nil
 	case t.Kind == catalog.UserTable && !made:
 		from = "all_users(" + from + ")"
+	}
+	if columns != "" {
+		from = "(SELECT " + columns + " FROM " + from + `) AS "` + t.Name + `"`
 	}
 	// Within this statement's place: another one may not come free before this one ends.
 	p, err := e.texts.parse("SELECT 1 AS one FROM " + from + where + " LIMIT 1")

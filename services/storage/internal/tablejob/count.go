@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/faultpoint"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowcheck"
@@ -63,7 +64,11 @@ func breaking(t *catalog.Table, check *catalog.Check, now time.Time) (search, er
 		return search{}, err
 	}
 	return search{columns: check.ColumnIDs, found: func(owner string, values []datum.Datum) (bool, error) {
-		return c.Broken(&predicate.Env{NowUS: now.UnixMicro(), UserID: owner}, values)
+		broken, err := c.Broken(&predicate.Env{NowUS: now.UnixMicro(), UserID: owner}, values)
+		if err != nil && t.Kind.PerUser() { // its text quotes the value, and the job's error is shown and logged
+			err = dberr.New(dberr.CodeOf(err), "the condition of constraint \"%s\" cannot be evaluated for a row of some user", check.Name)
+		}
+		return broken, err
 	}}, nil
 }
 
