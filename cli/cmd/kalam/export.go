@@ -92,7 +92,7 @@ func toFile(ctx context.Context, c *api.Client, sql, namespace, path string, o e
 		}
 	}
 	o.Formulas = func(texts int) {
-		fmt.Fprintf(os.Stderr, "%d texts begin with =, +, - or @, and a spreadsheet would calculate them. For one, export to .xlsx, or use --spreadsheet.\n", texts)
+		fmt.Fprintf(os.Stderr, "Texts that begin with =, +, - or @: %d. A spreadsheet would calculate them. For one, export to .xlsx, or use --spreadsheet.\n", texts)
 	}
 	rows, err := exporter.ToFile(ctx, c, sql, namespace, path, o)
 	if person {

@@ -201,14 +201,14 @@ func (r *Reader) command(text string) []Piece {
 	case sends && (r.transaction || r.begins() || r.copies() != ""): // it stands for a semicolon
 		r.text.WriteString(";")
 		return r.semicolon()
-	case !r.transaction || name == "e" || name == "edit": // the editor gives all of it back
+	case !r.transaction:
 		r.Reset()
 		r.from = r.line
 		return []Piece{p}
 	}
 	// The transaction stays open: without it, the statements that follow would be committed one by one.
 	p.Before = strings.TrimSpace(r.text.String()[r.gathered:])
-	if name == "r" || name == "reset" || name == "gdesc" {
+	if name == "r" || name == "reset" || name == "gdesc" || name == "e" || name == "edit" { // what the editor saves is typed into the transaction
 		r.drop()
 		return []Piece{p}
 	}

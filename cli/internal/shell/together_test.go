@@ -84,6 +84,7 @@ func TestWhatIsSent(t *testing.T) {
 	for text, want := range map[string]string{
 		"begin \\g\ndelete from t \\g\nselect 1;\nrollback \\g\nselect 2;":                "begin ; delete from t ; select 1; rollback ;|select 2;",
 		"begin;\nselect 1;\ndelete from t \\r\nselect 2;\nrollback;":                      "begin; select 1; select 2; rollback;",
+		"begin;\nselect 1;\n\\e\nselect 2;\nrollback;":                                    "begin; select 1; select 2; rollback;",
 		"begin;\n\\set x 1\nselect :x;\n\\set x 2\nselect :x;\ncommit;\nselect :x;":       "begin; select 1; select 2; commit;|select 2;",
 		"\\copy t from stdin nonsense\ndrop table t;\n\\.\nselect 1;":                     "select 1;",
 		"-- a\nCOPY t /* b */ (a)\nFROM STDIN (nonsense);\ndrop table t;\n\\.\nselect 1;": "select 1;",
