@@ -40,6 +40,9 @@ const (
 	// tablesMax and baseLevelBytes put off merging tables: most entries are truncated by then.
 	tablesMax      = 8
 	baseLevelBytes = 512 << 20
+	// tableBytes is the size of a table. Pebble allocates the buffers of each one anew, as large as its largest entries: with its usual 2 MB they were
+	// an eighth of all the garbage of an import.
+	tableBytes = 16 << 20
 	// format is fixed, so that a library upgrade alone never makes a directory unreadable to the
 	// version before it.
 	format = pebble.FormatValueSeparation
@@ -80,6 +83,7 @@ func Open(dir string, opt Options) (*DB, error) {
 		MemTableStopWritesThreshold: 4, FormatMajorVersion: format, Logger: opt.Logger, EventListener: opt.Events,
 		L0CompactionThreshold: tablesMax, LBaseMaxBytes: baseLevelBytes,
 		Cleaner: scrub.Cleaner{}} // a log that is written over keeps the end of what was in it
+	settings.TargetFileSizes[0] = tableBytes
 	settings.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone }) // entries go soon
 	db, err := pebble.Open(dir, settings)
 	if err != nil {
