@@ -3,9 +3,9 @@ package importer
 import "io"
 
 const (
-	// aheadBytes is the size of a piece that is unpacked ahead, aheadMax how many there may be.
-	aheadBytes = 1 << 20
-	aheadMax   = 8
+	// aheadBytes is the size of a piece that is unpacked ahead, aheadMax how many there may be. Together they fit into a processor's cache.
+	aheadBytes = 256 << 10
+	aheadMax   = 4
 )
 
 // ahead unpacks a file while what came before is worked on.

@@ -3,6 +3,7 @@ package jsonrows
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
 )
@@ -64,11 +65,11 @@ func plainText(in []byte) (text, rest []byte, ok bool) {
 func special(text []byte) int {
 	const ones, tops = 0x0101010101010101, 0x8080808080808080
 	n := 0
-	for ; len(text)-n >= 8; n += 8 { // a byte of found is set where the text has one of them, or behind such a place
+	for ; len(text)-n >= 8; n += 8 { // a byte of found is set where the text has one of them, or behind such a place: the lowest one is exact
 		w := binary.LittleEndian.Uint64(text[n:])
 		quote, slash := w^ones*'"', w^ones*'\\'
 		if found := ((quote - ones) &^ quote) | ((slash - ones) &^ slash) | ((w - ones*' ') &^ w); found&tops != 0 {
-			break
+			return n + bits.TrailingZeros64(found&tops)/8
 		}
 	}
 	for ; n < len(text); n++ {
