@@ -265,6 +265,10 @@ idle: build ## what a Raft group costs that nobody writes to, and requests cost 
 bench: build ## W1, W2, W4, W5, W6, W8, W11 against the floor, PostgreSQL and etcd (apt-get install postgresql etcd-server)
 	go run -tags $(TAGS) ./tests/cmd/bench -server bin/kalamdb
 
+.PHONY: bench-import
+bench-import: build ## kalam import of DATA, and of ten times its rows, beside psql's \copy into PostgreSQL (ARGS='-bin bin,old -times 1,10,30' compares two builds)
+	go run -tags $(TAGS) ./tests/cmd/importing -data '$(DATA)' $(ARGS)
+
 .PHONY: neighbour
 neighbour: build ## what one user notices of another one's heavy statements, beside PostgreSQL (ARGS='-kinds group,update -runs 3'; -server bin/kalamdb,old/kalamdb compares two; -same-shard: rows of both in one shard)
 	go run -tags $(TAGS) ./tests/cmd/neighbour -server bin/kalamdb $(ARGS)
