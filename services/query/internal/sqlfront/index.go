@@ -232,7 +232,7 @@ func (r *reader) constraintChange(source Source, table ast.Name) (Statement, err
 			return nil, err
 		}
 		if r.raw(r.at(0)) == "," {
-			return nil, r.fail(dberr.Unsupported, 0, "DROP CONSTRAINT stands alone in its statement: BEGIN and COMMIT make several statements one change")
+			return nil, r.fail(dberr.Unsupported, 0, "DROP CONSTRAINT stands alone in its statement: use another one for the other changes")
 		}
 		s.Indexes = []ast.Name{{Namespace: table.Namespace, Name: name}}
 		return r.dropEnd(s)
