@@ -153,7 +153,7 @@ func errorText(err error) string {
 	if line := dberr.FieldOf(err, dberr.FieldLine); line != "" {
 		place = " at " + line + ":" + dberr.FieldOf(err, dberr.FieldColumn)
 	}
-	return fmt.Sprintf("error %s%s: %s\n", dberr.CodeOf(err), place, err)
+	return fmt.Sprintf("error %s%s: %s\n", dberr.CodeOf(err), place, jobID.ReplaceAllString(err.Error(), "$1-…"))
 }
 
 // subscriptionID is random.
