@@ -68,8 +68,8 @@ func status(ctx context.Context, args []string) int {
 		return failed(err)
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	line := func(what, value, from string) { fmt.Fprintln(w, columned(what, value, from)) }
-	line("Project", found.Config.Project.Name, filepath.Join(found.Root, project.FileName))
+	line := func(what, value, from string) { _, _ = fmt.Fprintln(w, columned(what, value, from)) } // Flush reports it
+	line("Project", found.Project.Name, filepath.Join(found.Root, project.FileName))
 	line("Environment", e.Name, e.NameFrom)
 	line("Server", e.URL, e.URLFrom)
 	line("Namespace", e.Namespace, e.NamespaceFrom)

@@ -122,7 +122,7 @@ func migrationStatus(ctx context.Context, m *migrations.Migrator, _ string) erro
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	for _, s := range states {
-		fmt.Fprintln(w, columned(s.Status, s.ID, s.Note))
+		_, _ = fmt.Fprintln(w, columned(s.Status, s.ID, s.Note)) // Flush reports it
 	}
 	if len(states) == 0 {
 		m.Say("there are no migrations: kalam migration create NAME makes one")

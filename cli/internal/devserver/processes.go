@@ -87,7 +87,7 @@ func (d *Dev) over(failed bool) (names []string) {
 
 // install installs the packages of a project that was just made or fetched.
 func (d *Dev) install(ctx context.Context) error {
-	manager := d.Project.Config.Project.PackageManager
+	manager := d.Project.Project.PackageManager
 	if manager == "" || len(d.Project.Dev.Processes) == 0 || !exists(d.Project.Path("package.json")) || exists(d.Project.Path("node_modules")) {
 		return nil
 	}

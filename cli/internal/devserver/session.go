@@ -41,7 +41,7 @@ type State struct {
 // ErrRuns is wrapped by the error of a second session in a project.
 var ErrRuns = errors.New("kalam dev runs already")
 
-func file(p project.Project, name string) string { return p.Path(p.Config.Project.Folder, "cli", name) }
+func file(p project.Project, name string) string { return p.Path(p.Project.Folder, "cli", name) }
 
 // Find returns the session that runs in a project, or nil. Its lock says whether there is one: the file of a killed session stays.
 func Find(p project.Project) (*State, error) {

@@ -121,10 +121,10 @@ func (p Project) check() error {
 		return fmt.Errorf("%s: %s", filepath.Join(p.Root, FileName), fmt.Sprintf(format, args...))
 	}
 	switch {
-	case p.Config.Project.Name == "":
+	case p.Project.Name == "":
 		return wrong("[project] needs a name")
-	case !slices.Contains([]string{"", "npm", "pnpm", "yarn", "bun"}, p.Config.Project.PackageManager):
-		return wrong("package_manager is npm, pnpm, yarn or bun, not %q", p.Config.Project.PackageManager)
+	case !slices.Contains([]string{"", "npm", "pnpm", "yarn", "bun"}, p.Project.PackageManager):
+		return wrong("package_manager is npm, pnpm, yarn or bun, not %q", p.Project.PackageManager)
 	case !slices.Contains([]string{"sql", "remote"}, p.Schema.Mode):
 		return wrong(`the mode of [schema] is "sql" or "remote", not %q`, p.Schema.Mode)
 	}
@@ -144,7 +144,7 @@ func (p Project) check() error {
 			return wrong("%s of [dev.processes] has no command", name)
 		}
 	}
-	for _, path := range []string{p.Config.Project.Folder, p.Schema.Path, p.Migrations.Dir, p.Logging.Path} {
+	for _, path := range []string{p.Project.Folder, p.Schema.Path, p.Migrations.Dir, p.Logging.Path} {
 		if path != "" && !filepath.IsLocal(path) {
 			return wrong("%s leads out of the project", path)
 		}
@@ -159,15 +159,15 @@ func (p Project) Path(parts ...string) string {
 
 // MigrationsFolder has the migrations.
 func (p Project) MigrationsFolder() string {
-	return p.Path(cmp.Or(p.Migrations.Dir, filepath.Join(p.Config.Project.Folder, "migrations")))
+	return p.Path(cmp.Or(p.Migrations.Dir, filepath.Join(p.Project.Folder, "migrations")))
 }
 
 // DataFolder has the data of the server that is started for the project.
-func (p Project) DataFolder() string { return p.Path(p.Config.Project.Folder, "server", "data") }
+func (p Project) DataFolder() string { return p.Path(p.Project.Folder, "server", "data") }
 
 // LogFile has what the project's commands and programs print.
 func (p Project) LogFile() string {
-	return p.Path(cmp.Or(p.Logging.Path, filepath.Join(p.Config.Project.Folder, "cli", "logs", "kalam.log")))
+	return p.Path(cmp.Or(p.Logging.Path, filepath.Join(p.Project.Folder, "cli", "logs", "kalam.log")))
 }
 
 // Environment is a server for the project, with where each part of it is said.
@@ -187,7 +187,7 @@ func (e Environment) Production() bool {
 // Environment settles the server: flags go before variables, and those before kalam.toml. Its parameters are the flags; empty ones were not given.
 func (p Project) Environment(name, url, namespace string) (Environment, error) {
 	var e Environment
-	e.Name, e.NameFrom = first(name, "--env", "KALAM_ENV", p.Config.Project.DefaultEnv)
+	e.Name, e.NameFrom = first(name, "--env", "KALAM_ENV", p.Project.DefaultEnv)
 	c, known := p.Connection[e.Name]
 	e.URL, e.URLFrom = first(url, "--url", "KALAM_URL", c.URL)
 	e.Namespace, e.NamespaceFrom = first(namespace, "--namespace", "KALAM_NAMESPACE", c.Namespace)

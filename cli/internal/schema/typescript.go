@@ -46,10 +46,10 @@ func TypeScript(namespace string, s Schema) string {
 
 func (c Column) typeScript() string {
 	name, _, _ := strings.Cut(c.Type, "(")
-	switch t := typeScript[name]; {
-	case t == unknown: // null is one of its values
+	switch t := typeScript[name]; t {
+	case unknown: // null is one of its values
 		return t
-	case t == "":
+	case "":
 		return nullable("string", c)
 	default:
 		return nullable(t, c)

@@ -151,7 +151,8 @@ func white(head []byte) int {
 		return 0
 	}
 	width := len(rows[len(rows)-1])
-	if names := len(rows[0]); width < 2 || names != width && !(names == width-1 && head[0] == '"') && !(names == width+1 && rows[0][0] == "#") {
+	names := len(rows[0])
+	if named := names == width || names == width-1 && head[0] == '"' || names == width+1 && rows[0][0] == "#"; width < 2 || !named {
 		return 0
 	}
 	numbers := 0 // columns of them

@@ -121,7 +121,7 @@ func cutSign(text []byte) (rest []byte, sign string, ok bool) {
 		switch {
 		case r >= '0' && r <= '9', r == '-', r == '\u2212', r == '–', r == '△', r == '▲':
 		case r == '.' || r == ',': // it belongs to a digit, or to a word such as kr.
-			if !(i > 0 && isDigit(text[i-1]) || i+1 < len(text) && isDigit(text[i+1])) {
+			if beside := i > 0 && isDigit(text[i-1]) || i+1 < len(text) && isDigit(text[i+1]); !beside {
 				continue
 			}
 		default:
@@ -172,7 +172,7 @@ func ungroup(text []byte, point byte, out []byte, n *number) ([]byte, bool) {
 			out = append(append(out, 'e'), text[i:]...)
 			_, err := strconv.ParseFloat(string(out), 64)
 			return out, err == nil
-		case separates(r, point) && n.whole && digits > 0 && !(digits == 1 && out[len(out)-1] == '0') && (group == 0 && since <= thousand || group == r && (since == thousand || since == lakh && r == ',') && (size == 0 || since == size)):
+		case separates(r, point) && n.whole && digits > 0 && (digits > 1 || out[len(out)-1] != '0') && (group == 0 && since <= thousand || group == r && (since == thousand || since == lakh && r == ',') && (size == 0 || since == size)):
 			if group != 0 {
 				size = since
 			}

@@ -95,7 +95,8 @@ func merge(q, inner *pg.SelectStmt, view *catalogv1.View, hidden func(string) bo
 	}
 	cuts := inner.GetLimitCount() != nil || inner.GetLimitOffset() != nil
 	plain := len(out.GetGroupClause()) == 0 && out.GetHavingClause() == nil && len(out.GetDistinctClause()) == 0 && !calls(out)
-	if cuts && !(plain && out.GetWhereClause() == nil && len(out.GetSortClause()) == 0 && out.GetLimitCount() == nil && out.GetLimitOffset() == nil) {
+	allRows := plain && out.GetWhereClause() == nil && len(out.GetSortClause()) == 0 && out.GetLimitCount() == nil && out.GetLimitOffset() == nil
+	if cuts && !allRows {
 		return nil
 	}
 	if len(inner.GetSortClause()) > 0 && takesOrder(out) {

@@ -170,7 +170,7 @@ func (c *counter) within(entries []manifest.Entry) (cold.Range, bool) {
 // mayHold reports whether a segment may have such rows. One from before a column does not list it.
 func (c *counter) mayHold(e manifest.Entry) bool {
 	for _, column := range e.GetColumns() {
-		if c.search.nulls && column.GetColumnId() == c.columns[0] {
+		if c.nulls && column.GetColumnId() == c.columns[0] {
 			return column.GetNulls() > 0
 		}
 	}
