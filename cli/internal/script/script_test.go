@@ -85,7 +85,7 @@ func TestOpen(t *testing.T) {
 
 // FuzzReader: whatever is typed, nothing is lost but empty statements, and no piece is made twice.
 func FuzzReader(f *testing.F) {
-	for _, s := range []string{"select 1; select $a$;$a$", "begin;;commit;", `e'\'';`, "/*/**/*/;", "$1;$$;$$;", `select 1 \gx \\ select 2;`, `\set a 'b`} {
+	for _, s := range []string{"select 1; select $a$;$a$", "begin;;commit;", `e'\'';`, "/*/**/*/;", "$1;$$;$$;", `select 1 \gx \\ select 2;`, `\set a 'b`, ".tables"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -94,6 +94,9 @@ func FuzzReader(f *testing.F) {
 		take := func(p Piece) {
 			if strings.Contains(text, `\`) { // a command may stand within a statement: its letters still come in their order
 				return
+			}
+			if p.Kind == Command { // one of DuckDB's
+				p.Text = "." + p.Text
 			}
 			i := strings.Index(left, p.Text)
 			if i < 0 || strings.Trim(left[:i], " \t\r\n;\v\f\u0085\u00a0") != "" && !strings.Contains(left[:i], "--") && !strings.Contains(left[:i], "/*") {

@@ -39,7 +39,9 @@ type Source struct {
 	orderOf func(dateForm) [3]int
 }
 
-func newSource(format string) *Source { return &Source{format: format} }
+func newSource(format string) *Source {
+	return &Source{format: format, orderOf: func(dateForm) [3]int { return [3]int{} }} // nothing else tells it
+}
 
 // from has the messages given by read, one by one.
 func (s *Source) from(read func(give func(message) error) error) *Source {

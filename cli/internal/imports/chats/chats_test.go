@@ -11,7 +11,7 @@ func FuzzExports(f *testing.F) {
 	for _, seed := range []string{`[{"title":"t","create_time":1,"mapping":{"a":{"parent":"a","message":{"id":"a","content":{"parts":["x",{"text":"y"}]}}}},"current_node":"a"}]`,
 		`{"name":"x","messages":[{"id":1,"type":"message","from_id":"1","text":["a",{"text":"b"}],"date":"2024-12-31T11:00:00"}]}`,
 		`{"guild":{"name":"H"},"channel":{"name":"c"},"messages":[{"id":"5","timestamp":"2024-12-31T11:00:00Z","author":{"name":"a"}}]}`,
-		`[{"type":"message","user":"U1","text":"<@U1|x> &amp; <https://a.b|site>","ts":"1735639200.0002"}]`, "[31.12.25, 10:00:00] A: b\nc\n12/31/25, 10:00 PM - D: e", `[{"ID":9,"Timestamp":"2024-12-31 10:00:00","Contents":"hi"}]`} {
+		`[{"type":"message","user":"U1","text":"<@U1|x> &amp; <https://a.b|site>","ts":"1735639200.0002"}]`, "[31.12.25, 10:00:00] A: b\nc\n12/31/25, 10:00 PM - D: e", `[{"ID":9,"Timestamp":"2024-12-31 10:00:00","Contents":"hi"}]`, "[1.2.25 0:00:00] A: b"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(_ *testing.T, text string) {
