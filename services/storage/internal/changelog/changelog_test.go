@@ -241,6 +241,7 @@ func TestBuckets(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Add(encode(nil, &storagev1.Change{Kind: storagev1.ChangeKind_CHANGE_KIND_UPDATE, SchemaVersion: 300, Row: []byte("new"), OldRow: []byte("old"), OldSeq: 7}))
+	f.Add(encodeGrowth(&storagev1.Change{SchemaVersion: 2, OldSeq: 7, Growth: &storagev1.Growth{ColumnId: 3, Added: []byte("more")}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		ch, err := decode(1, b)
 		if err != nil {
@@ -250,8 +251,14 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		enc := encode(nil, ch)
+		if len(enc) != valueBytes(ch) {
+			t.Fatalf("%d bytes, and room for %d", len(enc), valueBytes(ch))
+		}
+		if ch.GetGrowth() != nil {
+			enc = encodeGrowth(ch)
+		}
 		again, err := decode(1, enc)
-		if err != nil || !proto.Equal(again, ch) || len(enc) != valueBytes(ch) {
+		if err != nil || !proto.Equal(again, ch) {
 			t.Fatalf("does not survive: %v", err)
 		}
 	})

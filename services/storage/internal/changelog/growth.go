@@ -23,11 +23,14 @@ const kindGrowth = 0x10
 
 // AppendGrowth is Append for a change that is behind one of the same row, in the same hour, and has Growth.
 func AppendGrowth(b *pebble.Batch, shard, table uint32, user string, ch *storagev1.Change) error {
+	return b.Set(keycodec.ChangeKey(nil, shard, Bucket(ch.GetSeq()), table, user, ch.GetSeq()), encodeGrowth(ch), nil)
+}
+
+func encodeGrowth(ch *storagev1.Change) []byte {
 	value := binary.AppendUvarint([]byte{kindGrowth}, uint64(ch.GetSchemaVersion()))
 	value = binary.BigEndian.AppendUint64(value, ch.GetOldSeq())
 	value = binary.AppendUvarint(value, uint64(ch.GetGrowth().GetColumnId()))
-	value = append(binary.AppendUvarint(value, uint64(len(ch.GetGrowth().GetAdded()))), ch.GetGrowth().GetAdded()...)
-	return b.Set(keycodec.ChangeKey(nil, shard, Bucket(ch.GetSeq()), table, user, ch.GetSeq()), value, nil)
+	return append(binary.AppendUvarint(value, uint64(len(ch.GetGrowth().GetAdded()))), ch.GetGrowth().GetAdded()...)
 }
 
 // decodeGrowth reads what follows the first byte. The change has no rows yet.
