@@ -5,6 +5,7 @@ package lineedit
 import (
 	"io"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/chzyer/readline"
@@ -77,6 +78,9 @@ type keyboard struct {
 	from io.ReadCloser
 	// before is read and not looked at; out goes to readline.
 	before, out string
+
+	// mu guards texts: readline reads keys in one goroutine, and edits the line in another.
+	mu sync.Mutex
 	// texts were pasted and are not in the line yet.
 	texts []string
 }
@@ -139,7 +143,9 @@ func (k *keyboard) take(keys string) {
 				return r
 			}, line)
 			if line != "" {
+				k.mu.Lock()
 				k.texts = append(k.texts, line)
+				k.mu.Unlock()
 				k.out += string(pasted)
 			}
 		}

@@ -1,8 +1,10 @@
 package lineedit
 
 import (
+	"bufio"
 	"bytes"
 	"io"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -29,6 +31,34 @@ func TestPaste(t *testing.T) {
 	k := &keyboard{texts: []string{"SELECT\t1"}}
 	if line, pos, ok := k.OnChange([]rune("a"+string(pasted)+"b"), 2, pasted); string(line) != "aSELECT\t1b" || pos != 9 || !ok {
 		t.Errorf("%q, %d, %v", string(line), pos, ok)
+	}
+}
+
+// TestPasteWhileEditing: readline reads keys in one goroutine and edits the line in another. Each pasted text arrives once, in order.
+func TestPasteWhileEditing(t *testing.T) {
+	const pastes = 1000
+	var keys strings.Builder
+	for i := range pastes {
+		keys.WriteString(pasteBegins + strconv.Itoa(i) + pasteEnds)
+	}
+	k := &keyboard{from: io.NopCloser(strings.NewReader(keys.String()))}
+	read := make(chan rune, pastes)
+	go func() {
+		defer close(read)
+		in := bufio.NewReaderSize(k, 16)
+		for key, _, err := in.ReadRune(); err == nil; key, _, err = in.ReadRune() {
+			read <- key
+		}
+	}()
+	count := 0
+	for key := range read {
+		if line, _, _ := k.OnChange([]rune{key}, 1, key); string(line) != strconv.Itoa(count) {
+			t.Errorf("paste %d is %q", count, string(line))
+		}
+		count++
+	}
+	if count != pastes {
+		t.Errorf("%d of %d pastes arrived", count, pastes)
 	}
 }
 

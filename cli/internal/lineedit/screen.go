@@ -13,6 +13,8 @@ import (
 
 // OnChange implements readline.Listener: it puts a pasted text where its key has gone.
 func (k *keyboard) OnChange(line []rune, pos int, key rune) ([]rune, int, bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if key != pasted || len(k.texts) == 0 {
 		return nil, 0, false
 	}
