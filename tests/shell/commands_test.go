@@ -98,17 +98,16 @@ func TestUsers(t *testing.T) {
 func TestPaste(t *testing.T) {
 	c := start(t)
 	p := open(t, "http://"+c.Gateway.HTTPAddr().String())
-	p.sees("alice@app=> ")
-	p.types("\x1b[200~SELECT length('a\tb') AS a,\n\tbody\nFROM messages;\n\x1b[201~")
+	p.enters("\x1b[200~SELECT length('a\tb') AS a,\n\tbody\nFROM messages;\n\x1b[201~")
 	p.sees(" a | body\n---+-------\n 3 | hello\n(1 row)\n")
-	p.types("SELECT '日本'x;\x02\x7f\r") // Ctrl-B and Backspace take the x away
+	p.enters("SELECT '日本'x;\x02\x7f\r") // Ctrl-B and Backspace take the x away
 	p.sees(" ?column?\n----------\n 日本\n")
-	p.types("BEGIN;\r")
+	p.enters("BEGIN;\r")
 	p.sees("The transaction is sent as one when COMMIT or ROLLBACK ends it.")
+	p.sees("> ")
 	p.types("\x03")
-	p.sees("alice@app=> ")
-	p.types("SELECT m. FROM messages m;" + strings.Repeat("\x02", len(" FROM messages m;")) + "bo\t\r")
+	p.enters("SELECT m. FROM messages m;" + strings.Repeat("\x02", len(" FROM messages m;")) + "bo\t\r")
 	p.sees(" body\n-------\n hello\n")
-	p.types("exit\r")
+	p.enters("exit\r")
 	p.sees("exit")
 }

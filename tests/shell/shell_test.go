@@ -107,12 +107,26 @@ func (p *terminal) types(keys string) {
 	}
 }
 
-// sees waits until the screen has shown a text since the last call.
+// prompt is the shell's when it waits for a new statement.
+const prompt = "alice@app=> "
+
+// enters waits for the prompt, and then types. The terminal itself edits what is typed before the prompt: it takes Backspace and Ctrl-C for its own.
+func (p *terminal) enters(keys string) {
+	p.t.Helper()
+	p.sees(prompt)
+	p.types(keys)
+}
+
+// sees waits until the screen has shown a text behind the one of the last call.
 func (p *terminal) sees(text string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
 	defer cancel()
-	if err := p.Await(ctx, func(shown string) (string, bool) { return "", strings.Contains(shown, text) }); err != nil {
+	err := p.Await(ctx, func(shown string) (string, bool) {
+		_, rest, found := strings.Cut(shown, text)
+		return rest, found
+	})
+	if err != nil {
 		p.t.Fatalf("%q was not shown: %v", text, err)
 	}
 }
@@ -120,24 +134,22 @@ func (p *terminal) sees(text string) {
 func TestTerminal(t *testing.T) {
 	c := start(t)
 	p := open(t, "http://"+c.Gateway.HTTPAddr().String())
-	p.sees("alice@app=> ")
-	p.types("SELECT id,\r")
+	p.enters("SELECT id,\r")
 	p.sees("-> ")
 	p.types("body FROM messages;\r")
 	p.sees(" id | body\n----+-------\n  1 | hello\n(1 row)\n")
-	p.types("SELECT body FROM mess\t;\r") // completed
+	p.enters("SELECT body FROM mess\t;\r") // completed
 	p.sees("(1 row)")
-	p.types("SELECT nothing FROM messages;\r")
+	p.enters("SELECT nothing FROM messages;\r")
 	p.sees(`ERROR: line 1, column 8: column "nothing" does not exist`)
-	p.types("SELECT 'half\r")
+	p.enters("SELECT 'half\r")
 	p.sees("-> ")
 	p.types("\x03") // Ctrl-C gives the statement up
-	p.sees("alice@app=> ")
-	p.types("SELECT count(*) FROM generate_series(1, 1000000000) a, generate_series(1, 1000) b;\r")
+	p.enters("SELECT count(*) FROM generate_series(1, 1000000000) a, generate_series(1, 1000) b;\r")
 	p.sees("b;\n")
 	p.types("\x03") // and ends one that runs
 	p.sees("ERROR: cancelled")
-	p.types("\\q\r")
+	p.enters("\\q\r")
 	p.sees("\\q")
 }
 
@@ -146,8 +158,7 @@ func TestWatch(t *testing.T) {
 	c := start(t)
 	way := newWay(t, c.Gateway.HTTPAddr().String())
 	p := open(t, "http://"+way.addr)
-	p.sees("alice@app=> ")
-	p.types("\\watch SELECT * FROM messages\r")
+	p.enters("\\watch SELECT * FROM messages\r")
 	p.sees(`INITIAL {"id":"1","body":"hello"`)
 	run(t, c, "alice", "INSERT INTO app.messages VALUES (2, 'live')")
 	p.sees(`INSERT  {"id":"2","body":"live"`)
@@ -157,7 +168,7 @@ func TestWatch(t *testing.T) {
 	way.mend()
 	p.sees(`INSERT  {"id":"3","body":"meanwhile"`)
 	p.types("\x03")
-	p.sees("alice@app=> ")
+	p.sees(prompt)
 }
 
 func TestScripts(t *testing.T) {
