@@ -66,7 +66,7 @@ func (f *file) reader(o Options) (*found, error) {
 		if err := foreignArchive(f.folder); err != nil {
 			return nil, err
 		}
-		return f.conversations(o)
+		return f.severalFiles(o)
 	}
 	in := bufio.NewReaderSize(f.in, headSize)
 	head, err := in.Peek(headSize)
@@ -85,6 +85,7 @@ func (f *file) reader(o Options) (*found, error) {
 		if err != nil {
 			return nil, err
 		}
+		s.InFolder(filepath.Base(filepath.Dir(o.File)))
 		return &found{Source: s, format: "Parquet"}, nil
 	}
 	text, err := textfile.New(in, o.Encoding)
@@ -105,16 +106,26 @@ func (f *file) reader(o Options) (*found, error) {
 	return f.table(text, head, text, o)
 }
 
-// conversations opens an export that has several files.
-func (f *file) conversations(o Options) (*found, error) {
+// severalFiles opens an export of conversations, or a table of Parquet files.
+func (f *file) severalFiles(o Options) (*found, error) {
 	s, err := chats.OpenFolder(f.folder, f.name, o.Dates)
 	if err != nil {
 		return nil, err
 	}
-	if s == nil {
+	if s != nil {
+		return &found{Source: s, format: s.Format()}, nil
+	}
+	parts, err := parquetrows.OpenFolder(f.folder)
+	if err != nil {
+		return nil, err
+	}
+	if parts != nil {
+		return &found{Source: parts, format: parts.Format()}, nil
+	}
+	if _, packed := f.folder.(*zip.Reader); packed {
 		return nil, errors.New("this has several files, and is no export of ChatGPT, Slack, WhatsApp, Telegram or Discord: unpack it, and name the file to import")
 	}
-	return &found{Source: s, format: s.Format()}, nil
+	return nil, errors.New("this folder is no export of ChatGPT, Slack, WhatsApp, Telegram or Discord, and no table of Parquet files: name the files to import")
 }
 
 // table opens JSON or CSV.

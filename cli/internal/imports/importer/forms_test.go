@@ -34,6 +34,11 @@ func readTelling(notes io.Writer, to *target, state *load.State, name string, co
 	if err := f.unpack(bytes.NewReader(content)); err != nil {
 		return "", err
 	}
+	return readFile(notes, to, state, f, o)
+}
+
+// readFile does so for a file or a folder that is open.
+func readFile(notes io.Writer, to *target, state *load.State, f *file, o Options) (string, error) {
 	found, err := f.find(o)
 	if err != nil {
 		return "", err

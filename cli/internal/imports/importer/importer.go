@@ -163,7 +163,7 @@ func about(f *file, err error) error {
 
 func (im *Importer) load(ctx context.Context, p *plan, to *target, s *sampled, state *load.State, f *file) error {
 	var stream *api.WriteStream
-	bar := newProgress(im.Status, f)
+	bar := newProgress(im.Status, f, s.Source)
 	run := load.Import{Source: s, Columns: p.columns, State: state, Progress: bar.show,
 		Open: func(ctx context.Context) (load.Stream, error) {
 			if err := to.prepare(ctx, p, state); err != nil {

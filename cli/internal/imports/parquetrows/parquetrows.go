@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -28,13 +29,19 @@ type Source struct {
 	leaf    []int // the first leaf of each field
 	// leaves are the values of each leaf in a row; nil where no field has parts.
 	leaves [][]parquet.Value
+	// units are those of durationUnits.
+	units []uint64
+	// index is the first column, or nil.
+	index *rangeIndex
+	notes []string
 
+	total  int64 // rows
 	groups []parquet.RowGroup
 	rows   parquet.Rows
 	read   []parquet.Row
 	next   int
 	count  int
-	line   int
+	line   atomic.Int64
 	values []table.Value
 }
 
@@ -48,7 +55,7 @@ func Open(r io.ReaderAt, size int64) (s *Source, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the Parquet file is damaged or not complete: %w", err)
 	}
-	s = &Source{fields: f.Schema().Fields(), read: make([]parquet.Row, rowsAtOnce)}
+	s = &Source{fields: f.Schema().Fields(), read: make([]parquet.Row, rowsAtOnce), total: f.NumRows()}
 	if elements := f.Metadata().Schema; slices.ContainsFunc(elements, isHalf) {
 		s.fields, _ = withHalves(s.fields, elements[1:]) // the first is the whole
 	}
@@ -57,13 +64,22 @@ func Open(r io.ReaderAt, size int64) (s *Source, err error) {
 			s.groups = append(s.groups, g)
 		}
 	}
+	arrowSchema, _ := f.Lookup("ARROW:schema")
+	s.units = durationUnits(arrowSchema, len(s.fields))
+	pandas, _ := f.Lookup("pandas")
+	if index := findRangeIndex(pandas, s.total); index != nil && !slices.ContainsFunc(s.fields, func(f parquet.Field) bool { return f.Name() == index.Name }) {
+		s.index, s.columns = index, []table.Column{{Name: index.Name, Type: "BIGINT"}}
+	}
 	at, nested := 0, false
-	for _, field := range s.fields {
+	for i, field := range s.fields {
 		c := table.Column{Name: field.Name(), Type: "JSON"}
-		if plain(field) {
-			c.Type = sqlType(field.Type())
-		} else {
+		switch {
+		case !plain(field):
 			nested = true
+		case s.isDuration(i):
+			c.Type = "TEXT"
+		default:
+			c.Type = sqlType(field.Type())
 		}
 		s.columns, s.leaf = append(s.columns, c), append(s.leaf, at)
 		at += leavesOf(field)
@@ -72,6 +88,10 @@ func Open(r io.ReaderAt, size int64) (s *Source, err error) {
 		s.leaves = make([][]parquet.Value, at)
 	}
 	return s, nil
+}
+
+func (s *Source) isDuration(field int) bool {
+	return s.units[field] > 0 && s.fields[field].Type().Kind() == parquet.Int64
 }
 
 // whole checks the end of a file: the length of its schema, for which the library makes room, and a mark.
@@ -143,6 +163,9 @@ func sqlType(t parquet.Type) string {
 	case parquet.Float, parquet.Double:
 		return "DOUBLE"
 	}
+	if isInterval(t) {
+		return "TEXT"
+	}
 	return "BYTES"
 }
 
@@ -153,7 +176,10 @@ func (s *Source) Columns() []table.Column { return s.columns }
 func (s *Source) Place(line int) string { return fmt.Sprintf("row %d", line) }
 
 // Notes implements table.Source.
-func (s *Source) Notes() []string { return nil }
+func (s *Source) Notes() []string { return s.notes }
+
+// Progress implements table.Progressing.
+func (s *Source) Progress() float64 { return float64(s.line.Load()) / float64(max(1, s.total)) }
 
 // Close implements table.Source.
 func (s *Source) Close() error {
@@ -180,8 +206,11 @@ func (s *Source) Next() (out table.Row, err error) {
 	}
 	row := s.read[s.next]
 	s.next++
-	s.line++
+	line := int(s.line.Add(1))
 	s.values = s.values[:0]
+	if s.index != nil {
+		s.values = append(s.values, s.index.at(line-1))
+	}
 	if s.leaves != nil {
 		row.Range(func(column int, values []parquet.Value) bool {
 			s.leaves[column] = values
@@ -198,16 +227,20 @@ func (s *Source) Next() (out table.Row, err error) {
 			continue
 		}
 		var v table.Value
-		if at < len(row) && row[at].Column() == s.leaf[i] && !row[at].IsNull() {
+		switch {
+		case at == len(row) || row[at].Column() != s.leaf[i] || row[at].IsNull():
+		case s.isDuration(i):
+			v = table.Value{Kind: table.Text, Text: []byte(durationText(row[at].Int64(), s.units[i]))}
+		default:
 			v = value(row[at], f.Type())
 		}
 		s.values = append(s.values, v)
 	}
-	return table.Row{Values: s.values, Line: s.line}, nil
+	return table.Row{Values: s.values, Line: line}, nil
 }
 
 func (s *Source) damaged(err error) error {
-	return &table.Error{Place: s.Place(s.line), Problem: "the file is damaged from here on: " + err.Error()}
+	return &table.Error{Place: s.Place(int(s.line.Load())), Problem: "the file is damaged from here on: " + err.Error()}
 }
 
 // fill decodes the next rows.
@@ -249,7 +282,11 @@ func value(v parquet.Value, t parquet.Type) table.Value {
 		if t.Kind() == parquet.Int32 {
 			n = int64(v.Int32())
 		}
-		return of(table.Time, since(n, l.Unit).Format("15:04:05.999999"))
+		at := since(n, l.Unit)
+		if micros := at.UnixMicro(); micros < 0 || micros >= 24*time.Hour.Microseconds() { // fastparquet stores durations as times
+			return of(table.Text, durationText(micros, 1e6))
+		}
+		return of(table.Time, at.Format("15:04:05.999999"))
 	case *format.UUIDType:
 		if id, err := uuid.FromBytes(v.ByteArray()); err == nil {
 			return of(table.Text, id.String())
@@ -279,6 +316,9 @@ func value(v parquet.Value, t parquet.Type) table.Value {
 		return of(table.Number, strconv.FormatFloat(float64(v.Float()), 'g', -1, 32))
 	case parquet.Double:
 		return of(table.Number, strconv.FormatFloat(v.Double(), 'g', -1, 64))
+	}
+	if isInterval(t) {
+		return of(table.Text, intervalText(v.ByteArray()))
 	}
 	return table.Value{Kind: table.Bytes, Text: v.ByteArray()}
 }

@@ -2,10 +2,13 @@ package parquetrows
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/binary"
 	"testing"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/ipc"
 	"github.com/parquet-go/parquet-go"
 )
 
@@ -58,7 +61,8 @@ func FuzzFile(f *testing.F) {
 	name := "Zoë"
 	for _, rows := range [][]row{nil, {{1, &name, time.Unix(0, 0), 150, []string{"a", "b"}, map[string]int32{"x": 1}}, {ID: 2}}} {
 		var out bytes.Buffer
-		if err := parquet.Write(&out, rows); err != nil {
+		pandas := parquet.KeyValueMetadata("pandas", `{"index_columns": [{"kind": "range", "name": "n", "start": 1, "stop": 3, "step": 1}]}`)
+		if err := parquet.Write(&out, rows, pandas); err != nil {
 			f.Fatal(err)
 		}
 		f.Add(out.Bytes())
@@ -76,5 +80,23 @@ func FuzzFile(f *testing.F) {
 			}
 		}
 		_ = s.Close()
+	})
+}
+
+// FuzzDurationUnits reads any Arrow schema. It may panic, which Open reports, but must end without exhausting memory.
+func FuzzDurationUnits(f *testing.F) {
+	var schema bytes.Buffer
+	fields := []arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}, {Name: "took", Type: arrow.FixedWidthTypes.Duration_us}}
+	if err := ipc.NewWriter(&schema, ipc.WithSchema(arrow.NewSchema(fields, nil))).Close(); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(schema.Bytes())
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		defer caught(new(error))
+		for _, unit := range durationUnits(base64.StdEncoding.EncodeToString(raw), len(fields)) {
+			if unit != 0 && 1e9%unit != 0 {
+				t.Errorf("%d units in a second", unit)
+			}
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/layout"
@@ -19,6 +20,7 @@ type rows struct {
 	book  *workbook
 	sheet string
 
+	offset atomic.Int64 // bytes of XML before the last row
 	line   int
 	ended  bool
 	values []table.Value
@@ -67,6 +69,7 @@ func attribute(e xml.StartElement, name string) string {
 }
 
 func (r *rows) row(e xml.StartElement) (table.Row, error) {
+	r.offset.Store(r.in.InputOffset())
 	r.line++
 	if n, err := strconv.Atoi(attribute(e, "r")); err == nil {
 		r.line = n

@@ -24,6 +24,7 @@ type Source struct {
 	name   string
 	rows   *rows
 	closer io.Closer
+	size   uint64 // bytes of XML
 }
 
 // workbook is what the sheets have in common.
@@ -122,7 +123,7 @@ func (w *workbook) open(e entry, o layout.Options) (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{name: e.Name, closer: r, rows: &rows{in: xml.NewDecoder(r), book: w, sheet: e.Name, merged: merged}}
+	s := &Source{name: e.Name, closer: r, size: f.UncompressedSize64, rows: &rows{in: xml.NewDecoder(r), book: w, sheet: e.Name, merged: merged}}
 	if s.Source, err = layout.New(s.rows, o); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -143,6 +144,9 @@ func (s *Source) Notes() []string {
 	}
 	return out
 }
+
+// Progress implements table.Progressing.
+func (s *Source) Progress() float64 { return float64(s.rows.offset.Load()) / float64(max(1, s.size)) }
 
 // Close implements table.Source.
 func (s *Source) Close() error { return s.closer.Close() }
@@ -280,10 +284,10 @@ func unescape(text string) string {
 		var r rune
 		if n, err := fmt.Sscanf(text[at:at+7], "_x%04x_", &r); n == 1 && err == nil && text[at+6] == '_' {
 			out.WriteString(text[:at])
-			if r != '\r' && r != 0 {
+			text = text[at+7:]
+			if r != '\r' || !strings.HasPrefix(text, "\n") { // a line break of Windows is a line break, as in CSV
 				out.WriteRune(r)
 			}
-			text = text[at+7:]
 			continue
 		}
 		out.WriteString(text[:at+2])

@@ -76,6 +76,12 @@ type Source interface {
 	io.Closer
 }
 
+// Progressing is a Source that does not read its file from front to back.
+type Progressing interface {
+	// Progress is the share of the rows that is read, from 0 to 1. It may be called while another goroutine reads.
+	Progress() float64
+}
+
 // Error is a mistake in a file, with the way around it.
 type Error struct {
 	// Place is where it is.

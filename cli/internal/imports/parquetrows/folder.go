@@ -1,0 +1,213 @@
+package parquetrows
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"path"
+	"slices"
+	"sort"
+	"strings"
+	"sync/atomic"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
+)
+
+// Folder reads a table that Spark, pyarrow or DuckDB have written as a folder of files. Subfolders such as year=2025 hold the values of columns that the files lack.
+type Folder struct {
+	files   fs.FS
+	parts   []part
+	columns []table.Column
+	// keys are the columns that the subfolders name. They are the last ones.
+	keys []string
+	rows int
+
+	next   int // of parts
+	file   fs.File
+	source *Source
+	line   atomic.Int64
+	values []table.Value
+}
+
+// part is one file of a folder.
+type part struct {
+	name string
+	// before is how many rows the earlier files have.
+	before int
+	// values are those of Folder.keys.
+	values []table.Value
+}
+
+// OpenFolder checks that all files have the same columns. It returns nil for a folder that has other files than *.parquet, apart from hidden ones and markers such as _SUCCESS.
+func OpenFolder(files fs.FS) (*Folder, error) {
+	names, err := partNames(files)
+	if err != nil || len(names) == 0 {
+		return nil, err
+	}
+	f := &Folder{files: files}
+	for _, name := range names {
+		if err := errors.Join(f.add(name), f.Close()); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return f, nil
+}
+
+// partNames lists the files in the order of their names.
+func partNames(files fs.FS) (names []string, err error) {
+	err = fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil || name == ".":
+			return err
+		case e.Name() == "_delta_log" || e.Name() == ".hoodie":
+			return errors.New("this is a table of Delta Lake or Hudi, whose files hold deleted rows, too. Write its rows as plain Parquet")
+		case strings.ContainsAny(e.Name()[:1], "._") && !strings.Contains(e.Name(), "="):
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+		case e.IsDir():
+		case strings.EqualFold(path.Ext(name), ".parquet"):
+			names = append(names, name)
+		default:
+			names = nil
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return names, err
+}
+
+// add reads the schema of a file.
+func (f *Folder) add(name string) error {
+	if err := f.open(name); err != nil {
+		return err
+	}
+	p, columns := part{name: name, before: f.rows}, slices.Clone(f.source.Columns())
+	var keys []string
+	for folder := range strings.SplitSeq(path.Dir(name), "/") {
+		key, value, ok := partition(folder)
+		if ok && !has(columns, key) {
+			keys, p.values, columns = append(keys, key), append(p.values, value), append(columns, table.Column{Name: key})
+		}
+	}
+	if len(f.parts) == 0 {
+		f.columns, f.keys = columns, keys
+	}
+	if !slices.Equal(columns, f.columns) {
+		return fmt.Errorf("its columns (%s) are not those of %s (%s). Import the files one by one", listed(columns), f.parts[0].name, listed(f.columns))
+	}
+	f.parts, f.rows = append(f.parts, p), f.rows+int(f.source.total)
+	return nil
+}
+
+func has(columns []table.Column, name string) bool {
+	return slices.ContainsFunc(columns, func(c table.Column) bool { return c.Name == name })
+}
+
+// InFolder names the folder of a file that is read by itself. A note tells if the folder holds the value of a column.
+func (s *Source) InFolder(name string) {
+	if key, _, ok := partition(name); ok && !has(s.columns, key) {
+		s.notes = []string{fmt.Sprintf("The file has no column %s: its value is in the name of the folder %s. To import it, name the folder above.", key, name)}
+	}
+}
+
+func listed(columns []table.Column) string {
+	var out []string
+	for _, c := range columns {
+		out = append(out, strings.TrimSpace(c.Name+" "+c.Type))
+	}
+	return strings.Join(out, ", ")
+}
+
+// partition reads the name of a folder such as city=New%20York.
+func partition(folder string) (key string, value table.Value, ok bool) {
+	unescaped := func(text string) string {
+		if plain, err := url.PathUnescape(text); err == nil {
+			return plain
+		}
+		return text // the % is a letter
+	}
+	key, text, ok := strings.Cut(folder, "=")
+	if text != "__HIVE_DEFAULT_PARTITION__" {
+		value = table.Value{Kind: table.Spelled, Text: []byte(unescaped(text))}
+	}
+	return unescaped(key), value, ok && key != ""
+}
+
+func (f *Folder) open(name string) (err error) {
+	if f.file, err = f.files.Open(name); err != nil {
+		return err
+	}
+	info, err := f.file.Stat()
+	if err != nil {
+		return err
+	}
+	at, ok := f.file.(io.ReaderAt)
+	if !ok {
+		return errors.New("unpack the archive, and name its folder")
+	}
+	f.source, err = Open(at, info.Size())
+	return err
+}
+
+// Format names the folder's files, for a person.
+func (f *Folder) Format() string { return "Parquet, " + table.Count(len(f.parts), "file", "files") }
+
+// Columns implements table.Source.
+func (f *Folder) Columns() []table.Column { return f.columns }
+
+// Place implements table.Source.
+func (f *Folder) Place(line int) string {
+	p := f.parts[max(0, sort.Search(len(f.parts), func(i int) bool { return f.parts[i].before >= line })-1)]
+	return fmt.Sprintf("%s, row %d", p.name, line-p.before)
+}
+
+// Notes implements table.Source.
+func (f *Folder) Notes() []string {
+	if len(f.keys) == 0 {
+		return nil
+	}
+	return []string{"From the names of the folders: " + strings.Join(f.keys, ", ") + "."}
+}
+
+// Progress implements table.Progressing.
+func (f *Folder) Progress() float64 { return float64(f.line.Load()) / float64(max(1, f.rows)) }
+
+// Next implements table.Source.
+func (f *Folder) Next() (table.Row, error) {
+	for f.source != nil || f.next < len(f.parts) {
+		if f.source == nil {
+			if err := f.open(f.parts[f.next].name); err != nil {
+				return table.Row{}, fmt.Errorf("%s: %w", f.parts[f.next].name, err)
+			}
+			f.next++
+		}
+		p := f.parts[f.next-1]
+		row, err := f.source.Next()
+		if err == nil {
+			f.values = append(append(f.values[:0], row.Values...), p.values...)
+			return table.Row{Values: f.values, Line: int(f.line.Add(1))}, nil
+		}
+		if errors.Is(err, io.EOF) {
+			err = f.Close()
+		}
+		if err != nil {
+			return table.Row{}, fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	return table.Row{}, io.EOF
+}
+
+// Close implements table.Source: it closes the file that is open.
+func (f *Folder) Close() (err error) {
+	if f.source != nil {
+		err = f.source.Close()
+	}
+	if f.file != nil {
+		err = errors.Join(err, f.file.Close())
+	}
+	f.source, f.file = nil, nil
+	return err
+}
