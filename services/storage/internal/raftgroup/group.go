@@ -186,7 +186,8 @@ func (g *Group) startRaft(ctx context.Context, store *raftlog.Store, notices cha
 	if err := g.countLog(store); err != nil {
 		return err
 	}
-	g.peers = transport.New(transport.Config{Mux: g.cfg.Mux, Group: g.cfg.Group, Log: g.log, Stalled: g.log.stall.err, HandOver: s.ElectionTimeout, Logger: logger})
+	g.peers = transport.New(transport.Config{Mux: g.cfg.Mux, Group: g.cfg.Group, Log: g.log, Stalled: g.log.stall.err, Cut: g.cut,
+		HandOver: s.ElectionTimeout, Logger: logger})
 	var err error
 	if g.cfg.Bootstrap {
 		err = g.bootstrap(conf, g.log, store)
@@ -238,19 +239,7 @@ func (g *Group) Alone() bool { return g.soleVoter() }
 // soleVoter reports whether this node alone decides: then no other server can be leading.
 func (g *Group) soleVoter() bool {
 	f := g.raft.GetConfiguration()
-	if f.Error() != nil {
-		return false
-	}
-	self := false
-	for _, s := range f.Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			if s.ID != g.self() {
-				return false
-			}
-			self = true
-		}
-	}
-	return self
+	return f.Error() == nil && transport.SoleVoter(f.Configuration(), g.self())
 }
 
 // followLeadership turns Raft's notices into OnLead and OnFollow.

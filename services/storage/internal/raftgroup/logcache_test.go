@@ -191,20 +191,12 @@ func TestALogOfLargeEntriesIsTruncatedByBytes(t *testing.T) {
 	defer cancel()
 	for _, g := range groups {
 		for {
-			first, err := g.log.FirstIndex()
-			if err != nil {
-				t.Fatal(err)
-			}
-			last, err := g.log.LastIndex()
-			if err != nil {
-				t.Fatal(err)
-			}
 			// What one snapshot leaves, what came until the next, and what was under way.
-			if g.Stats().Applied >= count && (last-first)*size <= 3*bound {
+			if g.Stats().Applied >= count && len(stored(t, g))*size <= 3*bound {
 				break
 			}
 			if ctx.Err() != nil {
-				t.Fatalf("%s holds entries %d to %d", g.self(), first, last)
+				t.Fatalf("%s has applied up to %d, and holds %d entries", g.self(), g.Stats().Applied, len(stored(t, g)))
 			}
 			select {
 			case <-time.After(10 * time.Millisecond):

@@ -328,6 +328,10 @@ func (p *party) commit(text string, among ...string) {
 func (p *party) takeOver(server string) {
 	p.t.Helper()
 	g := p.nodes[server].group
+	p.until(server+" to hear that it votes", func() bool {
+		m, err := g.Members()
+		return err == nil && slices.Contains(m.Voters, server)
+	})
 	p.until(server+" to win an election", func() bool {
 		if g.Term() == 0 && g.Leader() != "" {
 			if err := g.Campaign(p.t.Context()); err != nil {

@@ -1,7 +1,7 @@
 // Package transport carries Raft's messages between the storage nodes of a cluster: the connections of all groups of a node over one listener (Mux),
 // and for each group a Transport, which is the one of Raft's library with its faults mended: pipelines do not stand still, pauses do not grow, and
 // messages say no more than they vouch for. Entries go over the link that all groups share (package raftlink). A Transport is given its group's log and, once it
-// runs, its Raft. It changes nothing of a group. The hello of a connection has a version: nodes of two versions talk during an upgrade.
+// runs, its Raft. It changes nothing of a group, apart from asking for a cut of the log. The hello of a connection has a version: nodes of two versions talk during an upgrade.
 package transport
 
 import (
@@ -41,6 +41,8 @@ type Config struct {
 	Log   Log
 	// Stalled is why nothing should be sent to followers now, nil when it should.
 	Stalled func() error
+	// Cut takes a snapshot and truncates the log behind an entry that is applied.
+	Cut func(index uint64) error
 	// HandOver bounds asking a peer to hold an election: while the leader waits for its answer it takes no writes.
 	HandOver time.Duration
 	Logger   hclog.Logger
@@ -163,6 +165,9 @@ const unreachablePause = 50 * time.Millisecond
 // It is the same message every time. When the log no longer reaches back to it, Raft has to begin anew, perhaps with a
 // snapshot.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.entriesMislead(id, req.Entries) {
+		return t.holdBack(id)
+	}
 	bound(req, t.cfg.Log.Durable())
 	for {
 		err := t.cfg.Stalled()
