@@ -11,7 +11,9 @@ TESTTAGS := duckdb_arrow,invariants
 # The tests are some 140 programs: mold links them in half the time of the usual linker, gold in two thirds. Vetting is a part of make lint.
 LINKER := $(firstword $(foreach l,mold gold,$(if $(shell command -v ld.$(l)),$(l))))
 # Their information for debuggers, which the linker drops, is not written: an eighth of the time of compiling.
-TESTFLAGS := -race -tags $(TESTTAGS) -gcflags=all=-dwarf=false $(if $(LINKER),-ldflags=-extldflags=-fuse-ld=$(LINKER))
+NODWARF := -gcflags=all=-dwarf=false
+# The race detector makes bcrypt's cipher ten times slower, and each login waits for it. No goroutines share a cipher.
+TESTFLAGS := -race -tags $(TESTTAGS) $(NODWARF) -gcflags=golang.org/x/crypto/blowfish=-race=false $(if $(LINKER),-ldflags=-extldflags=-fuse-ld=$(LINKER))
 # cgo links DuckDB statically (C++) and compiles PostgreSQL's parser.
 export CGO_ENABLED := 1
 
@@ -77,8 +79,11 @@ cluster: build ## run a cluster on this machine: 3 storage, 2 query, 2 live, 2 g
 # They wait for elections and timeouts, so they begin first, and more than one package for each processor is tested at a time.
 LONG := ./services/storage/... ./tests/...
 .PHONY: test
+# By default a program with the race detector sleeps for a second before it exits, and the tests start hundreds.
+test: export GORACE := atexit_sleep_ms=0 $(GORACE)
+# Tests build programs with the flags in their own build information, which has the last -gcflags only. GOFLAGS passes on the first.
 test: toolchain sdk ## all tests with the race detector and invariant checks
-	go test -vet=off -p $$(($$(nproc)+2)) -timeout 20m $(TESTFLAGS) $(LONG) work
+	GOFLAGS="$$(go env GOFLAGS) $(NODWARF)" go test -vet=off -p $$(($$(nproc)+2)) -timeout 20m $(TESTFLAGS) $(LONG) work
 	$(MAKE) -j2 released test-sdk SERVER_FLAGS='$(TESTFLAGS)'
 
 .PHONY: sdk test-sdk lint-sdk

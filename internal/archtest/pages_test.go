@@ -101,6 +101,13 @@ func TestPagesThatAreNamedExist(t *testing.T) {
 		return err == nil && len(found) > 0
 	}
 	for file, text := range files(t, ".md", ".go", ".proto", ".yaml", ".sh", ".mk", "Makefile") {
+		var lines strings.Builder // those that may name one: the patterns take half a minute over all
+		for line := range strings.Lines(text) {
+			if strings.Contains(line, ".md") || strings.Contains(line, "ADR") {
+				lines.WriteString(line)
+			}
+		}
+		text = lines.String()
 		for _, page := range named.FindAllString(text, -1) {
 			if !exists(page) && !exists(filepath.Join(filepath.Dir(file), page)) {
 				t.Errorf("%s names the page %s, which does not exist", file, page)
