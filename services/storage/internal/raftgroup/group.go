@@ -117,6 +117,8 @@ type Group struct {
 	// term is the term this node serves as leader, 0 otherwise.
 	term    atomic.Uint64
 	changes atomic.Uint64 // of the configuration, made by this node as leader
+	// changing holds a token while a change of the configuration is under way.
+	changing chan struct{}
 
 	verify verifier
 	// cutting is held by snapshot and Cut, which change how much of the log a snapshot leaves.
@@ -151,7 +153,7 @@ func Open(ctx context.Context, cfg Config) (*Group, error) {
 	if err := passState(store, snaps, cfg.Mux.ServerID(), cfg.Logger); err != nil {
 		return nil, err
 	}
-	g := &Group{cfg: cfg, snapshots: snaps, stop: make(chan struct{})}
+	g := &Group{cfg: cfg, snapshots: snaps, changing: make(chan struct{}, 1), stop: make(chan struct{})}
 	notices := make(chan bool, leadershipEvents)
 	if err := g.startRaft(context.WithoutCancel(ctx), store, notices); err != nil {
 		return nil, err

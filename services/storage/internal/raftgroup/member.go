@@ -16,8 +16,6 @@ import (
 type Members struct {
 	// Voters and Learners are server ids, in the order they were added.
 	Voters, Learners []string
-	// Index is the log entry that made it so; the leader may still be committing it.
-	Index uint64
 }
 
 // Members returns the configuration.
@@ -26,15 +24,7 @@ func (g *Group) Members() (Members, error) {
 	if err := f.Error(); err != nil {
 		return Members{}, dberr.New(dberr.Unavailable, "read the configuration of group %d: %w", g.cfg.Group, err)
 	}
-	m := Members{Index: f.Index()}
-	for _, s := range f.Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			m.Voters = append(m.Voters, string(s.ID))
-		} else {
-			m.Learners = append(m.Learners, string(s.ID))
-		}
-	}
-	return m, nil
+	return membersOf(f.Configuration()), nil
 }
 
 // Changes is how often this node, as leader, changed the configuration.
@@ -49,7 +39,7 @@ func (g *Group) AddLearner(ctx context.Context, id string) error {
 		if slices.Contains(m.Voters, id) || slices.Contains(m.Learners, id) {
 			return nil, nil
 		}
-		return g.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), m.Index, 0), nil
+		return g.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0), nil
 	})
 }
 
@@ -63,7 +53,7 @@ func (g *Group) Promote(ctx context.Context, id string) error {
 		case !slices.Contains(m.Learners, id):
 			return nil, dberr.New(dberr.NotFound, "%s is no member of group %d", id, g.cfg.Group)
 		}
-		return g.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), m.Index, 0), nil
+		return g.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0), nil
 	})
 }
 
@@ -76,7 +66,7 @@ func (g *Group) Demote(ctx context.Context, id string) error {
 		if err := g.mayLose(m, id); err != nil {
 			return nil, err
 		}
-		return g.raft.DemoteVoter(raft.ServerID(id), m.Index, 0), nil
+		return g.raft.DemoteVoter(raft.ServerID(id), 0, 0), nil
 	})
 }
 
@@ -91,7 +81,7 @@ func (g *Group) Remove(ctx context.Context, id string) error {
 		} else if err := g.mayLose(m, id); err != nil {
 			return nil, err
 		}
-		return g.raft.RemoveServer(raft.ServerID(id), m.Index, 0), nil
+		return g.raft.RemoveServer(raft.ServerID(id), 0, 0), nil
 	})
 }
 
@@ -106,28 +96,53 @@ func (g *Group) mayLose(m Members, id string) error {
 	return nil
 }
 
-// change runs one step of the configuration. plan returns nil when there is nothing to do. It names the
-// configuration it was made for, so that of two at a time one is refused.
+// change runs one step of the configuration. plan returns nil when there is nothing to do. Steps take turns, so that each is planned for the
+// configuration that it changes. Raft could check that by the configuration's index, but v1.7.3 reports every index as 0.
 func (g *Group) change(ctx context.Context, what, id string, plan func(Members) (raft.Future, error)) error {
-	if g.Term() == 0 || !g.Leading() {
-		return g.NotLeader()
+	select {
+	case g.changing <- struct{}{}:
+	case <-ctx.Done():
+		return dberr.New(dberr.Unavailable, "%s %s in group %d: another change is under way: %w", what, id, g.cfg.Group, ctx.Err())
+	case <-g.stop:
+		return g.closing()
 	}
-	m, err := g.Members()
-	if err != nil {
-		return err
+	f, err := g.begin(plan)
+	if f == nil {
+		<-g.changing
+		if err != nil {
+			return err
+		}
+		return g.ReadBarrier(ctx) // done before: say so only while it cannot be undone by another leader
 	}
-	f, err := plan(m)
-	if err != nil {
-		return err
-	}
-	if f == nil { // done before: say so only while it cannot be undone by another leader
-		return g.ReadBarrier(ctx)
-	}
-	if err := g.wait(ctx, f); err != nil {
+	if err := g.wait(ctx, turn{f, g.changing}); err != nil {
 		return g.failed(err, "%s %s in group %d", what, id, g.cfg.Group)
 	}
 	g.changes.Add(1)
 	return nil
+}
+
+// begin hands a step to Raft, if this node leads.
+func (g *Group) begin(plan func(Members) (raft.Future, error)) (raft.Future, error) {
+	if g.Term() == 0 || !g.Leading() {
+		return nil, g.NotLeader()
+	}
+	m, err := g.Members()
+	if err != nil {
+		return nil, err
+	}
+	return plan(m)
+}
+
+// turn is a step that lets the next one begin when Raft has answered it, even if its caller has stopped waiting.
+type turn struct {
+	step     raft.Future
+	changing <-chan struct{}
+}
+
+// Error implements raft.Future. It is called once.
+func (t turn) Error() error {
+	defer func() { <-t.changing }()
+	return t.step.Error()
 }
 
 // Transfer hands leadership to a voter. Commands proposed meanwhile are refused at once.

@@ -441,6 +441,27 @@ func TestMembersThatGo(t *testing.T) {
 	}
 }
 
+// A step that is planned while another is under way would go by members that are about to change: a promotion could bring back a server that is being removed.
+func TestMembersChangeOneAtATime(t *testing.T) {
+	p := newParty(t, "n1")
+	g := p.nodes[p.leader("n1")].group
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	err := g.change(t.Context(), "add", "n2", func(Members) (raft.Future, error) {
+		err := g.change(ended, "promote", "n2", func(Members) (raft.Future, error) {
+			t.Error("a second step is planned beside the first")
+			return nil, nil
+		})
+		if err == nil {
+			t.Error("the second step has succeeded")
+		}
+		return g.raft.AddNonvoter("n2", "n2", 0, 0), nil
+	})
+	if err := errors.Join(err, g.Remove(t.Context(), "n2")); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
 	p := newPartyWith(t, hasty, "n1", "n2", "n3")
 	p.isolate("n1")

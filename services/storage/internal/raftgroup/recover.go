@@ -22,6 +22,8 @@ var keyCurrentTerm = []byte("CurrentTerm")
 type Copy struct {
 	// Members are those of the newest configuration in the log, whether it was committed or not, as Raft goes by it.
 	Members
+	// Index is the entry of that configuration.
+	Index uint64
 	// Term and Last are those of the newest entry.
 	Term, Last uint64
 	// Written is when a leader appended that entry, by its clock; zero when that is not known, as behind a snapshot.
@@ -48,7 +50,7 @@ func inspect(store *raftlog.Store, group uint32) (c Copy, found bool, err error)
 			return c, false, dberr.New(dberr.Corrupt, "snapshot metadata of group %d: format %d, this version reads %d", group, meta.Format, metaFormat)
 		}
 		c.Term, c.Last = meta.Term, meta.Index
-		c.Members = membersOf(raft.DecodeConfiguration(meta.Configuration), meta.ConfigurationIndex)
+		c.Members, c.Index = membersOf(raft.DecodeConfiguration(meta.Configuration)), meta.ConfigurationIndex
 	}
 	last, err := store.LastIndex()
 	if err != nil {
@@ -70,7 +72,7 @@ func inspect(store *raftlog.Store, group uint32) (c Copy, found bool, err error)
 		}
 		next--
 		if configured = entry.Type == raft.LogConfiguration; configured {
-			c.Members = membersOf(raft.DecodeConfiguration(entry.Data), entry.Index)
+			c.Members, c.Index = membersOf(raft.DecodeConfiguration(entry.Data)), entry.Index
 		}
 		return !configured, nil
 	})
@@ -113,8 +115,8 @@ func Commands(log *raftlog.DB, group uint32, after uint64, visit func(data []byt
 	return nil
 }
 
-func membersOf(conf raft.Configuration, index uint64) Members {
-	m := Members{Index: index}
+func membersOf(conf raft.Configuration) Members {
+	var m Members
 	for _, s := range conf.Servers {
 		if s.Suffrage == raft.Voter {
 			m.Voters = append(m.Voters, string(s.ID))
