@@ -190,11 +190,8 @@ func TestALogOfLargeEntriesIsTruncatedByBytes(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	for _, g := range groups {
-		for {
-			// What one snapshot leaves, what came until the next, and what was under way.
-			if g.Stats().Applied >= count && len(stored(t, g))*size <= 3*bound {
-				break
-			}
+		// What one snapshot leaves, what came until the next, and what was under way.
+		for g.Stats().Applied < count || len(stored(t, g))*size > 3*bound {
 			if ctx.Err() != nil {
 				t.Fatalf("%s has applied up to %d, and holds %d entries", g.self(), g.Stats().Applied, len(stored(t, g)))
 			}
