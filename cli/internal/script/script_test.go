@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"unicode"
 )
 
 func pieces(text string) (out []string) {
@@ -85,7 +86,7 @@ func TestOpen(t *testing.T) {
 
 // FuzzReader: whatever is typed, nothing is lost but empty statements, and no piece is made twice.
 func FuzzReader(f *testing.F) {
-	for _, s := range []string{"select 1; select $a$;$a$", "begin;;commit;", `e'\'';`, "/*/**/*/;", "$1;$$;$$;", `select 1 \gx \\ select 2;`, `\set a 'b`, ".tables"} {
+	for _, s := range []string{"select 1; select $a$;$a$", "begin;;commit;", `e'\'';`, "/*/**/*/;", "$1;$$;$$;", `select 1 \gx \\ select 2;`, `\set a 'b`, ".tables", "/**/;*"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -98,11 +99,17 @@ func FuzzReader(f *testing.F) {
 			if p.Kind == Command { // one of DuckDB's
 				p.Text = "." + p.Text
 			}
-			i := strings.Index(left, p.Text)
-			if i < 0 || strings.Trim(left[:i], " \t\r\n;\v\f\u0085\u00a0") != "" && !strings.Contains(left[:i], "--") && !strings.Contains(left[:i], "/*") {
-				t.Fatalf("%q: %q is not what follows in %q", text, p.Text, left)
+			for _, token := range Tokens(left) { // only comments and empty statements may be left out
+				if rest, follows := strings.CutPrefix(strings.TrimLeftFunc(left, unicode.IsSpace), p.Text); follows {
+					left = rest
+					return
+				}
+				if token.Kind != Comment && token.Text != ";" && strings.TrimSpace(token.Text) != "" {
+					break
+				}
+				left = left[len(token.Text):]
 			}
-			left = left[i+len(p.Text):]
+			t.Fatalf("%q: %q is not what follows in %q", text, p.Text, left)
 		}
 		for line := range strings.SplitSeq(text, "\n") {
 			for _, p := range r.Add(line) {
