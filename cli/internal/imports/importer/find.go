@@ -85,7 +85,7 @@ func (f *file) reader(o Options) (*found, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.InFolder(filepath.Base(filepath.Dir(o.File)))
+		s.StoredAt(o.File)
 		return &found{Source: s, format: "Parquet"}, nil
 	}
 	text, err := textfile.New(in, o.Encoding)
@@ -120,6 +120,7 @@ func (f *file) severalFiles(o Options) (*found, error) {
 		return nil, err
 	}
 	if parts != nil {
+		parts.StoredAt(o.File)
 		return &found{Source: parts, format: parts.Format()}, nil
 	}
 	if _, packed := f.folder.(*zip.Reader); packed {

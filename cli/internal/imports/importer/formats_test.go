@@ -50,8 +50,9 @@ func TestCellsOfPeople(t *testing.T) {
 		<row r="2">`+text("A2", "North")+`<c r="B2" s="4"><v>0.3541666667</v></c><c r="C2" s="1"><v>46022</v></c></row>
 		<row r="3"><c r="A3"/><c r="B3" s="4"><v>1.09375</v></c>`+text("C3", "05.01.2025")+`</row>
 		<row r="4"><c r="A4"/></row>
-		<row r="5">`+text("A5", "South")+`<c r="B5" s="4"><v>0</v></c>`+text("C5", "1.2.2025")+`</row></sheetData><mergeCells><mergeCell ref="A2:A4"/><mergeCell ref="B9:C9"/></mergeCells>`, "")
-	const want = "region TEXT|took TEXT|day DATE|\nNorth|08:30:00|2025-12-31|\nNorth|26:15:00|2025-01-05|\nSouth|00:00:00|2025-02-01|"
+		<row r="5">`+text("A5", "South")+`<c r="B5" s="4"><v>0</v></c>`+text("C5", "1.2.2025")+`</row>
+		<row r="6">`+text("A6", "West")+`<c r="B6" s="4"><v>-0.0625</v></c>`+text("C6", "2.2.2025")+`</row></sheetData><mergeCells><mergeCell ref="A2:A4"/><mergeCell ref="B9:C9"/></mergeCells>`, "")
+	const want = "region TEXT|took TEXT|day DATE|\nNorth|08:30:00|2025-12-31|\nNorth|26:15:00|2025-01-05|\nSouth|00:00:00|2025-02-01|\nWest|-01:30:00|2025-02-02|"
 	if got, err := read("t.xlsx", book, Options{}); err != nil || got != want {
 		t.Errorf("%v\n%s", err, got)
 	}

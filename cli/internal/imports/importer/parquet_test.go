@@ -89,12 +89,31 @@ func TestParquetSpans(t *testing.T) {
 	}
 }
 
-// TestOnePartOfAFolder: a file that is named by itself lacks the column of its folder, and a note says so.
-func TestOnePartOfAFolder(t *testing.T) {
-	var notes strings.Builder
-	_, err := readTelling(&notes, &target{namespace: "app", table: "t"}, &load.State{}, "0.parquet", parquetOf(t, []named{{"a"}}), Options{File: "sales/year=2025/0.parquet"})
-	if err != nil || !strings.Contains(notes.String(), "The file has no column year") {
-		t.Errorf("%v\n%s", err, &notes)
+// TestWhatParquetLeavesOut: the rows are imported, and a note names what is not.
+func TestWhatParquetLeavesOut(t *testing.T) {
+	plain := parquetOf(t, []named{{"a"}})
+	indexed := parquetOf(t, []named{{"a"}}, parquet.KeyValueMetadata("pandas", `{"index_columns": [{"kind": "range", "name": "id", "start": 1, "stop": 9, "step": 1}]}`))
+	damaged := parquetOf(t, []named{{"a"}}, parquet.KeyValueMetadata("ARROW:schema", base64.StdEncoding.EncodeToString([]byte("\xff\xff\xff\xff\x04\x00\x00\x00\xf0\xf0\xf0\xf0"))))
+	one := func(content []byte) *file {
+		return &file{name: "0.parquet", in: bytes.NewReader(content), at: bytes.NewReader(content), size: int64(len(content))}
+	}
+	for _, c := range []struct {
+		path string
+		file *file
+		note string
+	}{
+		{"sales/year=2025/month=1/batch/0.parquet", one(plain), "Not imported: year, month. Their values are in the names of folders: name the folder above year=2025."},
+		{"sales/year=2025", &file{folder: fstest.MapFS{"0.parquet": {Data: plain}}}, "Not imported: year."},
+		{"sales", &file{folder: fstest.MapFS{"0.parquet": {Data: plain}, "_1.parquet": {Data: plain}}}, "_1.parquet"},
+		{"0.parquet", one(indexed), "the index id"},
+		{"sales", &file{folder: fstest.MapFS{"0.parquet": {Data: indexed}}}, "the index id"},
+		{"0.parquet", one(damaged), "Arrow schema is damaged"},
+	} {
+		var notes strings.Builder
+		got, err := readFile(&notes, &target{namespace: "app", table: "t"}, &load.State{}, c.file, Options{File: c.path})
+		if err != nil || got != "name TEXT|\na|" || !strings.Contains(notes.String(), c.note) {
+			t.Errorf("%s: %v\n%s\n%swant the note %s", c.path, err, got, &notes, c.note)
+		}
 	}
 }
 

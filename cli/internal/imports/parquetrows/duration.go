@@ -3,8 +3,6 @@ package parquetrows
 import (
 	"encoding/base64"
 	"encoding/binary"
-	"fmt"
-	"strings"
 
 	flatbuffers "github.com/google/flatbuffers/go"
 	"github.com/parquet-go/parquet-go"
@@ -15,18 +13,19 @@ import (
 
 // durationUnits returns the units per second for each of the first fields, or 0 for a field that is no duration. Parquet stores a duration as a plain integer; only the
 // Arrow schema in the metadata tells what it is. Arrow's own reader allocates whatever lengths a damaged schema claims, so the few entries are read here.
-// A damaged schema causes a panic, which Open reports.
-func durationUnits(arrowSchema string, fields int) []uint64 {
+// For a damaged schema it returns an error, and the units that it has read.
+func durationUnits(arrowSchema string, fields int) (units []uint64, err error) {
 	const (
 		prefix = 8 // a mark and the length
 		// Slots of Message.fbs and Schema.fbs.
 		messageHeader, schemaFields, fieldKind, fieldType, durationUnit = 8, 6, 8, 10, 4
 		kindDuration, unitMillisecond                                   = 18, 1
 	)
-	units := make([]uint64, fields)
-	raw, err := base64.StdEncoding.DecodeString(arrowSchema)
-	if err != nil || len(raw) <= prefix || string(raw[:4]) != "\xff\xff\xff\xff" {
-		return units
+	defer caught(&err)
+	units = make([]uint64, fields)
+	raw, invalid := base64.StdEncoding.DecodeString(arrowSchema)
+	if invalid != nil || len(raw) <= prefix || string(raw[:4]) != "\xff\xff\xff\xff" {
+		return units, nil
 	}
 	raw = raw[prefix:]
 	child := func(t flatbuffers.Table, slot flatbuffers.VOffsetT) (out flatbuffers.Table) {
@@ -36,7 +35,7 @@ func durationUnits(arrowSchema string, fields int) []uint64 {
 	schema := child(flatbuffers.Table{Bytes: raw, Pos: flatbuffers.GetUOffsetT(raw)}, messageHeader)
 	list := flatbuffers.UOffsetT(schema.Offset(schemaFields))
 	if list == 0 || schema.VectorLen(list) != fields {
-		return units
+		return units, nil
 	}
 	at := schema.Vector(list)
 	for i := range units {
@@ -47,21 +46,7 @@ func durationUnits(arrowSchema string, fields int) []uint64 {
 			units[i] = [...]uint64{1, 1e3, 1e6, 1e9}[duration.GetInt16Slot(durationUnit, unitMillisecond)]
 		}
 	}
-	return units
-}
-
-// durationText writes a duration as a spreadsheet shows it: 26:15:00, or -00:00:01.5.
-func durationText(n int64, perSecond uint64) string {
-	sign, size := "", uint64(n)
-	if n < 0 {
-		sign, size = "-", -size
-	}
-	seconds, nanos := size/perSecond, size%perSecond*(1e9/perSecond)
-	text := fmt.Sprintf("%s%02d:%02d:%02d", sign, seconds/3600, seconds/60%60, seconds%60)
-	if nanos > 0 {
-		text += strings.TrimRight(fmt.Sprintf(".%09d", nanos), "0")
-	}
-	return text
+	return units, nil
 }
 
 func isInterval(t parquet.Type) bool {
@@ -78,5 +63,5 @@ func intervalText(raw []byte) string {
 	if days := binary.LittleEndian.Uint32(raw[4:]); days > 0 {
 		text += table.Count(int(days), "day ", "days ")
 	}
-	return text + durationText(int64(binary.LittleEndian.Uint32(raw[8:])), 1e3)
+	return text + table.Duration(int64(binary.LittleEndian.Uint32(raw[8:])), 1e3)
 }

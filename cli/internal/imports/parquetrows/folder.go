@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/url"
 	"path"
+	"path/filepath"
 	"slices"
 	"sort"
 	"strings"
@@ -20,9 +21,8 @@ type Folder struct {
 	files   fs.FS
 	parts   []part
 	columns []table.Column
-	// keys are the columns that the subfolders name. They are the last ones.
-	keys []string
-	rows int
+	notes   []string
+	rows    int
 
 	next   int // of parts
 	file   fs.File
@@ -36,17 +36,20 @@ type part struct {
 	name string
 	// before is how many rows the earlier files have.
 	before int
-	// values are those of Folder.keys.
+	// values are those of the columns that the subfolders name, which are the last ones.
 	values []table.Value
 }
 
 // OpenFolder checks that all files have the same columns. It returns nil for a folder that has other files than *.parquet, apart from hidden ones and markers such as _SUCCESS.
 func OpenFolder(files fs.FS) (*Folder, error) {
-	names, err := partNames(files)
+	names, hidden, err := partNames(files)
 	if err != nil || len(names) == 0 {
 		return nil, err
 	}
 	f := &Folder{files: files}
+	if len(hidden) > 0 {
+		f.note(fmt.Sprintf("Not imported: %s, such as %s. Names that begin with _ or . are no parts of a table.", table.Count(len(hidden), "file", "files"), hidden[0]))
+	}
 	for _, name := range names {
 		if err := errors.Join(f.add(name), f.Close()); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -55,9 +58,10 @@ func OpenFolder(files fs.FS) (*Folder, error) {
 	return f, nil
 }
 
-// partNames lists the files in the order of their names.
-func partNames(files fs.FS) (names []string, err error) {
+// partNames lists the files in the order of their names, and the Parquet files that are hidden.
+func partNames(files fs.FS) (names, hidden []string, err error) {
 	err = fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
+		isParquet := strings.EqualFold(path.Ext(name), ".parquet")
 		switch {
 		case err != nil || name == ".":
 			return err
@@ -67,8 +71,11 @@ func partNames(files fs.FS) (names []string, err error) {
 			if e.IsDir() {
 				return fs.SkipDir
 			}
+			if isParquet {
+				hidden = append(hidden, name)
+			}
 		case e.IsDir():
-		case strings.EqualFold(path.Ext(name), ".parquet"):
+		case isParquet:
 			names = append(names, name)
 		default:
 			names = nil
@@ -76,7 +83,7 @@ func partNames(files fs.FS) (names []string, err error) {
 		}
 		return nil
 	})
-	return names, err
+	return names, hidden, err
 }
 
 // add reads the schema of a file.
@@ -93,7 +100,13 @@ func (f *Folder) add(name string) error {
 		}
 	}
 	if len(f.parts) == 0 {
-		f.columns, f.keys = columns, keys
+		f.columns = columns
+	}
+	if len(keys) > 0 {
+		f.note("From the names of the folders: " + strings.Join(keys, ", ") + ".")
+	}
+	for _, note := range f.source.Notes() {
+		f.note(note)
 	}
 	if !slices.Equal(columns, f.columns) {
 		return fmt.Errorf("its columns (%s) are not those of %s (%s). Import the files one by one", listed(columns), f.parts[0].name, listed(f.columns))
@@ -106,11 +119,26 @@ func has(columns []table.Column, name string) bool {
 	return slices.ContainsFunc(columns, func(c table.Column) bool { return c.Name == name })
 }
 
-// InFolder names the folder of a file that is read by itself. A note tells if the folder holds the value of a column.
-func (s *Source) InFolder(name string) {
-	if key, _, ok := partition(name); ok && !has(s.columns, key) {
-		s.notes = []string{fmt.Sprintf("The file has no column %s: its value is in the name of the folder %s. To import it, name the folder above.", key, name)}
+// StoredAt tells where the file is. A note names the columns that only the folders above it hold.
+func (s *Source) StoredAt(name string) {
+	s.notes = append(s.notes, columnsAbove(filepath.Dir(name), s.columns)...)
+}
+
+// StoredAt tells where the folder is. A note names the columns that only it and the folders above it hold.
+func (f *Folder) StoredAt(name string) { f.notes = append(f.notes, columnsAbove(name, f.columns)...) }
+
+// columnsAbove returns a note if a path has folders such as year=2025 for other columns than these.
+func columnsAbove(dir string, columns []table.Column) []string {
+	var keys, folders []string
+	for folder := range strings.SplitSeq(filepath.ToSlash(dir), "/") {
+		if key, _, ok := partition(folder); ok && !has(columns, key) {
+			keys, folders = append(keys, key), append(folders, folder)
+		}
 	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("Not imported: %s. Their values are in the names of folders: name the folder above %s.", strings.Join(keys, ", "), folders[0])}
 }
 
 func listed(columns []table.Column) string {
@@ -165,11 +193,13 @@ func (f *Folder) Place(line int) string {
 }
 
 // Notes implements table.Source.
-func (f *Folder) Notes() []string {
-	if len(f.keys) == 0 {
-		return nil
+func (f *Folder) Notes() []string { return f.notes }
+
+// note adds a note once, however many files give it.
+func (f *Folder) note(text string) {
+	if !slices.Contains(f.notes, text) {
+		f.notes = append(f.notes, text)
 	}
-	return []string{"From the names of the folders: " + strings.Join(f.keys, ", ") + "."}
 }
 
 // Progress implements table.Progressing.

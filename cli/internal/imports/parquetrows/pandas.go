@@ -13,9 +13,8 @@ type rangeIndex struct {
 	Start, Stop, Step int64
 }
 
-// findRangeIndex reads the metadata of pandas. It returns nil for an index without a name, which only counts the rows, and for one that has another length than
-// the file: programs that filter rows keep the old metadata.
-func findRangeIndex(metadata string, rows int64) *rangeIndex {
+// findRangeIndex reads the metadata of pandas. It returns nil for an index without a name, which only counts the rows.
+func findRangeIndex(metadata string) *rangeIndex {
 	var frame struct {
 		Indexes []json.RawMessage `json:"index_columns"` // other indexes are the names of their columns
 	}
@@ -23,7 +22,7 @@ func findRangeIndex(metadata string, rows int64) *rangeIndex {
 	if json.Unmarshal([]byte(metadata), &frame) != nil || len(frame.Indexes) != 1 || json.Unmarshal(frame.Indexes[0], &index) != nil {
 		return nil
 	}
-	if index.Kind != "range" || index.Name == "" || index.Step == 0 || index.length() != rows {
+	if index.Kind != "range" || index.Name == "" || index.Step == 0 {
 		return nil
 	}
 	return &index

@@ -64,12 +64,7 @@ func Open(r io.ReaderAt, size int64) (s *Source, err error) {
 			s.groups = append(s.groups, g)
 		}
 	}
-	arrowSchema, _ := f.Lookup("ARROW:schema")
-	s.units = durationUnits(arrowSchema, len(s.fields))
-	pandas, _ := f.Lookup("pandas")
-	if index := findRangeIndex(pandas, s.total); index != nil && !slices.ContainsFunc(s.fields, func(f parquet.Field) bool { return f.Name() == index.Name }) {
-		s.index, s.columns = index, []table.Column{{Name: index.Name, Type: "BIGINT"}}
-	}
+	s.readMetadata(f)
 	at, nested := 0, false
 	for i, field := range s.fields {
 		c := table.Column{Name: field.Name(), Type: "JSON"}
@@ -88,6 +83,23 @@ func Open(r io.ReaderAt, size int64) (s *Source, err error) {
 		s.leaves = make([][]parquet.Value, at)
 	}
 	return s, nil
+}
+
+// readMetadata finds what Arrow and pandas know of the columns beyond Parquet's own schema. The rows can be read without it.
+func (s *Source) readMetadata(f *parquet.File) {
+	arrowSchema, _ := f.Lookup("ARROW:schema")
+	var err error
+	if s.units, err = durationUnits(arrowSchema, len(s.fields)); err != nil {
+		s.notes = append(s.notes, "The file's Arrow schema is damaged. Durations, if it has any, are read as integers.")
+	}
+	pandas, _ := f.Lookup("pandas")
+	switch index := findRangeIndex(pandas); {
+	case index == nil || slices.ContainsFunc(s.fields, func(f parquet.Field) bool { return f.Name() == index.Name }):
+	case index.length() != s.total: // programs that filter or partition rows keep the old metadata
+		s.notes = append(s.notes, fmt.Sprintf("Not imported: the index %s of pandas, as the file does not tell which row has which value. Call reset_index() before to_parquet().", index.Name))
+	default:
+		s.index, s.columns = index, []table.Column{{Name: index.Name, Type: "BIGINT"}}
+	}
 }
 
 func (s *Source) isDuration(field int) bool {
@@ -230,7 +242,7 @@ func (s *Source) Next() (out table.Row, err error) {
 		switch {
 		case at == len(row) || row[at].Column() != s.leaf[i] || row[at].IsNull():
 		case s.isDuration(i):
-			v = table.Value{Kind: table.Text, Text: []byte(durationText(row[at].Int64(), s.units[i]))}
+			v = table.Value{Kind: table.Text, Text: []byte(table.Duration(row[at].Int64(), s.units[i]))}
 		default:
 			v = value(row[at], f.Type())
 		}
@@ -284,7 +296,7 @@ func value(v parquet.Value, t parquet.Type) table.Value {
 		}
 		at := since(n, l.Unit)
 		if micros := at.UnixMicro(); micros < 0 || micros >= 24*time.Hour.Microseconds() { // fastparquet stores durations as times
-			return of(table.Text, durationText(micros, 1e6))
+			return of(table.Text, table.Duration(micros, 1e6))
 		}
 		return of(table.Time, at.Format("15:04:05.999999"))
 	case *format.UUIDType:

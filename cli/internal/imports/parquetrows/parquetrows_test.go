@@ -83,7 +83,7 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// FuzzDurationUnits reads any Arrow schema. It may panic, which Open reports, but must end without exhausting memory.
+// FuzzDurationUnits reads any Arrow schema. Each field has a unit or none, also when the schema is damaged.
 func FuzzDurationUnits(f *testing.F) {
 	var schema bytes.Buffer
 	fields := []arrow.Field{{Name: "n", Type: arrow.PrimitiveTypes.Int64}, {Name: "took", Type: arrow.FixedWidthTypes.Duration_us}}
@@ -92,8 +92,11 @@ func FuzzDurationUnits(f *testing.F) {
 	}
 	f.Add(schema.Bytes())
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		defer caught(new(error))
-		for _, unit := range durationUnits(base64.StdEncoding.EncodeToString(raw), len(fields)) {
+		units, err := durationUnits(base64.StdEncoding.EncodeToString(raw), len(fields))
+		if len(units) != len(fields) {
+			t.Errorf("%d units of %d fields: %v", len(units), len(fields), err)
+		}
+		for _, unit := range units {
 			if unit != 0 && 1e9%unit != 0 {
 				t.Errorf("%d units in a second", unit)
 			}

@@ -187,8 +187,7 @@ func (r *rows) value(raw, kind string, number int) (table.Value, error) {
 	}
 	if s.elapsed {
 		const day = 24 * 60 * 60
-		seconds := int64(math.Round(f * day))
-		return text(table.Text, fmt.Sprintf("%02d:%02d:%02d", seconds/3600, seconds/60%60, seconds%60))
+		return text(table.Text, table.Duration(int64(math.Round(f*day)), 1))
 	}
 	if s.date || s.clock {
 		if moment, ok := r.moment(f, s); ok {

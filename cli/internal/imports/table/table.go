@@ -4,6 +4,7 @@ package table
 import (
 	"fmt"
 	"io"
+	"strings"
 )
 
 // Kind tells how much a file says of a value.
@@ -126,4 +127,18 @@ func Count(n int, one, many string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, many)
+}
+
+// Duration writes n units as a spreadsheet shows them: 26:15:00, or -00:00:01.5. perSecond is 1, or a power of ten up to 1e9.
+func Duration(n int64, perSecond uint64) string {
+	sign, size := "", uint64(n)
+	if n < 0 {
+		sign, size = "-", -size
+	}
+	seconds, nanos := size/perSecond, size%perSecond*(1e9/perSecond)
+	text := fmt.Sprintf("%s%02d:%02d:%02d", sign, seconds/3600, seconds/60%60, seconds%60)
+	if nanos > 0 {
+		text += strings.TrimRight(fmt.Sprintf(".%09d", nanos), "0")
+	}
+	return text
 }
