@@ -76,16 +76,19 @@ class Copy {
     this.#position = meta.position
   }
 
-  /** Waits until the page that writes is closed. What it left may differ from what this page knows: all is written anew. */
+  /**
+   * Waits until the page that writes is closed. What it left may differ from what this page knows, so the next write replaces all of it.
+   * The copy is not cleared before: this page may be closed, too, before it writes.
+   */
   async #inherit(): Promise<void> {
     this.#saved = undefined
     this.#release = await lock(this.#prefix, false)
+    const left = await this.#store.read(this.#prefix)
     if (this.#closed) {
       this.#release?.()
       return
     }
-    await this.#store.clear(this.#prefix)
-    this.#saved = new Map()
+    this.#saved = new Map(left.filter(([key]) => key !== this.#prefix).map(([key]) => [key.slice(this.#prefix.length), null]))
     this.#position = ''
     this.#changed()
   }

@@ -219,6 +219,13 @@ export function browserTests(server: () => Server): void {
       await first.waitForFunction(() => navigator.serviceWorker.controller, undefined, { polling: 20 }) // what windows load from now on is kept
       const second = await visit()
       await lists(second, 'Milk')
+      await second.evaluate(async () => { // rows are written a moment after they are shown
+        const answer = <T>(request: IDBRequest<T>) => new Promise<T>(resolve => { request.onsuccess = () => { resolve(request.result) } })
+        const disk = await answer(indexedDB.open('kalamdb'))
+        const values = (): Promise<unknown[]> => answer(disk.transaction('kept').objectStore('kept').getAll())
+        while (!(await values()).some(row => Array.isArray(row) && row.includes('Milk'))) await new Promise(resolve => setTimeout(resolve, 20))
+        disk.close()
+      })
 
       await vite.close()
       await server().kill()

@@ -93,6 +93,39 @@ export function offlineTests(server: () => Server): void {
     await proxy.stop()
   })
 
+  test('a page that takes the copy over replaces it in one write', async t => {
+    const writer = server().client()
+    await writer.execute("CREATE NAMESPACE IF NOT EXISTS kept; CREATE USER TABLE kept.handed (id BIGINT PRIMARY KEY, body TEXT); INSERT INTO kept.handed VALUES (1, 'stays'), (2, 'goes')")
+    const store = new Memory()
+    const holds = (body: string) => [...store.entries.values()].some(value => Array.isArray(value) && value.includes(body))
+    const first = server().client({ offline: offline(store) })
+    await first.live<Note>('SELECT id, body FROM kept.handed').ready()
+    first.close()
+    assert.ok(holds('stays') && holds('goes'))
+    await writer.execute('DELETE FROM kept.handed WHERE id = 2')
+
+    // Another page has the lock at first, and then gives it up.
+    const request = (_name: string, { ifAvailable }: LockOptions, granted: (lock: object | null) => unknown) => Promise.resolve(granted(ifAvailable ? null : {}))
+    const before = Object.getOwnPropertyDescriptor(globalThis, 'navigator')
+    Object.defineProperty(globalThis, 'navigator', { configurable: true, value: { locks: { request, query: () => Promise.resolve({}) } } })
+    t.after(() => before ? Object.defineProperty(globalThis, 'navigator', before) : Reflect.deleteProperty(globalThis, 'navigator'))
+    const write = store.write.bind(store)
+    let missing = false // the page may be closed at any moment
+    const replaced = new Promise<void>(resolve => {
+      store.write = async entries => {
+        missing ||= !holds('stays')
+        await write(entries)
+        if (holds('stays') && !holds('goes')) resolve()
+      }
+    })
+    const second = server().client({ offline: offline(store) })
+    second.live<Note>('SELECT id, body FROM kept.handed')
+    await replaced
+    second.close()
+    writer.close()
+    assert.equal(missing, false)
+  })
+
   test('components render on a server, which opens nothing', () => {
     const db = new Kalam({ url: 'http://localhost:1', token: '', offline: offline(), tabs: tabs() }) // has no WebSocket either
     const Chat = () => {
