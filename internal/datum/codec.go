@@ -15,6 +15,7 @@ import (
 //	float                        8 bytes big-endian IEEE 754
 //	decimal                      scale byte, 8 bytes high word, 8 bytes low word, big-endian
 //	text, bytes, uuid, embedding uvarint length, bytes
+//	list                         uvarint length, the encoded elements
 //	interval                     varint months, varint days, varint microseconds
 //
 // The encoding is not order-preserving; it is a disk and wire format and does not change.
@@ -79,6 +80,8 @@ func Decode(src []byte) (d Datum, rest []byte, err error) {
 		return d, src[17:], nil
 	case KindInterval:
 		return decodeInterval(src)
+	case KindList:
+		return decodeList(src)
 	case KindText, KindBytes, KindUUID, KindEmbedding:
 		n, w := binary.Uvarint(src)
 		if w <= 0 || n > uint64(len(src)-w) {

@@ -14,7 +14,7 @@ import (
 // Kind is a value's type without its parameters. The values are part of the row format.
 type Kind uint8
 
-// The kinds. KindInterval exists in expressions only, never in rows.
+// The kinds. KindInterval and KindList exist in expressions only, never in rows.
 const (
 	KindNull      Kind = 0
 	KindBool      Kind = 1
@@ -29,6 +29,7 @@ const (
 	KindUUID      Kind = 10
 	KindEmbedding Kind = 11 // float32 little-endian, concatenated
 	KindInterval  Kind = 12
+	KindList      Kind = 13 // an array or a record: see List
 )
 
 // Datum is an immutable value. The zero Datum is NULL.
@@ -205,7 +206,7 @@ func KindOf(t catalog.Type) Kind {
 func Equal(a, b Datum) bool { return a == b }
 
 var kindNames = [...]string{"null", "boolean", "integer", "float", "decimal", "text", "bytes",
-	"timestamp", "date", "time", "uuid", "embedding", "interval"}
+	"timestamp", "date", "time", "uuid", "embedding", "interval", "list"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -1,0 +1,2 @@
+// Package all registers every built-in function. Packages that bind or decode plans import it.
+package all

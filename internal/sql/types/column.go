@@ -1,0 +1,103 @@
+package types
+
+import (
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+)
+
+// This file maps between the types of expressions and the column types of the catalog, which are also the types of
+// results on the released protocols.
+
+// OfColumn is the type of a column's values.
+func OfColumn(c *catalog.Column) Type {
+	var t Type
+	switch c.Type.Kind {
+	case catalog.Text:
+		t = Text
+		t.Length, t.Padded = c.Modifier.Length, c.Modifier.Padded
+	case catalog.JSON:
+		if t = JSON; c.Type.Canonical() {
+			t = JSONB
+		}
+	case catalog.Timestamp:
+		if t = Timestamp; c.WithTimeZone {
+			t = TimestampTZ
+		}
+	case catalog.DateTime:
+		t = TimestampTZ
+		t.DateTime = true
+	case catalog.Decimal:
+		t = NumericOf(c.Type.Precision, c.Type.Scale)
+	case catalog.Embedding:
+		t = Vector
+		t.Length = uint32(c.Type.Dimension)
+	default:
+		t = plainColumns[c.Type.Kind]
+	}
+	return t
+}
+
+var plainColumns = map[catalog.TypeKind]Type{
+	catalog.Boolean: Bool, catalog.SmallInt: Int2, catalog.Int: Int4, catalog.BigInt: Int8, catalog.Float: Float4,
+	catalog.Double: Float8, catalog.Bytes: Bytea, catalog.Date: Date, catalog.Time: Time, catalog.UUID: UUID,
+	catalog.File: File,
+}
+
+// valueType is the column type whose text form and range are those of t.
+func (t Type) valueType() catalog.Type {
+	out := catalog.Type{Kind: t.Definition().Column}
+	switch out.Kind {
+	case catalog.Decimal:
+		out.Precision, out.Scale = t.Precision, t.Scale
+	case catalog.Embedding:
+		out.Dimension = uint16(t.Length)
+	case catalog.Timestamp:
+		if t.Is(TimestampTZ) {
+			out.Kind = catalog.DateTime
+		}
+	case 0:
+		out.Kind = catalog.Text
+	}
+	return out
+}
+
+// ResultColumn describes a result column of type t. Values pass through ResultValue.
+func (t Type) ResultColumn(name string) catalog.Column {
+	c, def := catalog.Column{Name: name, Type: t.valueType()}, t.Definition()
+	switch {
+	case t.Wide:
+		c.Type.Kind, c.PostgresOID = catalog.BigInt, def.OID
+	case t.Is(TimestampTZ) && !t.DateTime:
+		c.Type.Kind, c.WithTimeZone = catalog.Timestamp, true
+	case t.Is(Text) && t.Padded:
+		c.Modifier = catalog.Modifier{Length: t.Length, Padded: true}
+	case t.IsArray():
+		c.PostgresOID = catalog.ArrayOID(t.Elem.Definition().OID)
+	case def.Column == 0 && !t.Is(Unknown):
+		c.PostgresOID = def.OID
+	}
+	return c
+}
+
+// Converted reports whether ResultValue changes values of type t.
+func (t Type) Converted() bool {
+	def := t.Definition()
+	return def.Kind != datum.KindOf(t.valueType()) || def.Kind == datum.KindDecimal || t.Padded
+}
+
+// ResultValue converts a value to the representation of ResultColumn: arrays and records to JSON, intervals to text.
+func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
+	switch {
+	case d.IsNull():
+		return d, nil
+	case d.Kind() == datum.KindList:
+		return datum.Text(string(t.AppendJSON(nil, d))), nil
+	case d.Kind() == datum.KindDecimal:
+		return datum.Rounded(d, t.valueType())
+	case t.Padded:
+		return datum.Text(datum.Pad(d.AsText(), int(t.Length))), nil
+	case d.Kind() != datum.KindOf(t.valueType()):
+		return datum.Text(string(t.Format(nil, d))), nil
+	}
+	return d, nil
+}

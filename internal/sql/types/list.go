@@ -1,0 +1,104 @@
+package types
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/jsonb"
+)
+
+// Arrays and records hold their values as datum.KindList. Results carry both as JSON.
+
+const (
+	arrayID  ID = "array"
+	recordID ID = "record"
+)
+
+// Record is a record with any fields, as function declarations name it.
+var Record = Type{ID: recordID}
+
+func init() {
+	define(Definition{
+		ID: arrayID, Name: "array", Category: CategoryArray, Kind: datum.KindList, Column: catalog.JSON,
+		Compare: listComparator, AppendKey: appendListKey, AppendJSON: appendListJSON,
+	})
+	define(Definition{
+		ID: recordID, Name: "record", OID: 2249, Category: CategoryPseudo, Kind: datum.KindList, Column: catalog.JSON,
+		Compare: listComparator, AppendKey: appendListKey, AppendJSON: appendListJSON,
+	})
+	delete(spellings, string(arrayID))
+}
+
+// ArrayOf is the type of arrays of elem.
+func ArrayOf(elem Type) Type { return Type{ID: arrayID, Elem: &elem} }
+
+// RecordOf is the type of records with these fields.
+func RecordOf(fields ...Field) Type { return Type{ID: recordID, Fields: fields} }
+
+// IsArray reports whether t is an array type.
+func (t Type) IsArray() bool { return t.ID == arrayID }
+
+// Part is the type of element i of an array, or of field i of a record.
+func (t Type) Part(i int) Type {
+	if t.Elem != nil {
+		return *t.Elem
+	}
+	return t.Fields[i].Type
+}
+
+// listComparator orders by the first parts that differ, with NULL last, and then by length.
+func listComparator(t Type) func(a, b datum.Datum) int {
+	parts := make([]func(a, b datum.Datum) int, max(len(t.Fields), 1))
+	for i := range parts {
+		if t.Elem != nil || len(t.Fields) > 0 {
+			parts[i] = t.Part(i).Comparator()
+		}
+	}
+	return func(a, b datum.Datum) int {
+		for i := 0; a.Len() > 0 && b.Len() > 0; i++ {
+			var x, y datum.Datum
+			x, a = a.Cut()
+			y, b = b.Cut()
+			switch {
+			case x.IsNull() && y.IsNull():
+			case x.IsNull():
+				return 1
+			case y.IsNull():
+				return -1
+			default:
+				if order := parts[min(i, len(parts)-1)](x, y); order != 0 {
+					return order
+				}
+			}
+		}
+		return cmp.Compare(a.Len(), b.Len())
+	}
+}
+
+func appendListKey(dst []byte, t Type, d datum.Datum) []byte {
+	dst = binary.AppendUvarint(dst, uint64(d.Len()))
+	for i, part := range d.Elements() {
+		dst = t.Part(i).KeyEncoder()(dst, part)
+	}
+	return dst
+}
+
+func appendListJSON(dst []byte, t Type, d datum.Datum) []byte {
+	begin, end := byte('{'), byte('}')
+	if t.IsArray() {
+		begin, end = '[', ']'
+	}
+	dst = append(dst, begin)
+	for i, part := range d.Elements() {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		if !t.IsArray() {
+			dst = append(jsonb.AppendString(dst, t.Fields[i].Name), ':')
+		}
+		dst = t.Part(i).AppendJSON(dst, part)
+	}
+	return append(dst, end)
+}

@@ -1,0 +1,47 @@
+package types
+
+import (
+	"strings"
+
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/jsonb"
+)
+
+// Text is text, and with a Length varchar(n) or char(n). A char(n) value is held without its trailing spaces.
+var Text = define(Definition{
+	ID: "text", Name: "text", Spellings: []string{"varchar", "bpchar", "string"}, OID: catalog.OIDText,
+	Category: CategoryString, Preferred: true, Kind: datum.KindText, Column: catalog.Text,
+	Modify: func(t Type, params []int) (Type, error) {
+		if len(params) > 1 || len(params) == 1 && params[0] < 1 {
+			return t, dberr.New(dberr.InvalidSQL, "the length of a character type must be one number of at least 1")
+		}
+		if len(params) == 1 {
+			t.Length = uint32(params[0])
+		}
+		return t, nil
+	},
+	AppendJSON: func(dst []byte, _ Type, d datum.Datum) []byte { return jsonb.AppendString(dst, d.AsText()) },
+	Compare: func(Type) func(a, b datum.Datum) int {
+		return func(a, b datum.Datum) int { return strings.Compare(a.AsText(), b.AsText()) }
+	},
+	Fit: fitText,
+})
+
+func fitText(t Type, d datum.Datum) (datum.Datum, error) {
+	s := d.AsText()
+	if t.Length > 0 && len(s) > int(t.Length) {
+		n := uint32(0)
+		for at := range s {
+			if n++; n > t.Length {
+				s = s[:at]
+				break
+			}
+		}
+	}
+	if t.Padded {
+		s = strings.TrimRight(s, " ")
+	}
+	return datum.Text(s), nil
+}
