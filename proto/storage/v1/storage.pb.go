@@ -2607,7 +2607,318 @@ func (x *ScanRequest) GetPolicies() bool {
 	return false
 }
 
-// ScanHeader is the app_metadata of the first FlightData message of a scan.
+// PlanRequest is one execution of a query plan. All of its tables are read from one snapshot.
+type PlanRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Identity *v1.Identity           `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	// A collision-resistant hash of plan, by which the node caches the compiled plan.
+	PlanId []byte `protobuf:"bytes,2,opt,name=plan_id,json=planId,proto3" json:"plan_id,omitempty"`
+	// The result of tree.Plan.Encode (internal/sql/tree).
+	Plan []byte `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
+	// The parameters, each encoded by datum.Append.
+	Params []byte `protobuf:"bytes,4,opt,name=params,proto3" json:"params,omitempty"`
+	// One for each of the plan's tables, and at least one. The request goes to the leader of the first table's shard.
+	Tables []*PlanTable `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`
+	// The session's current namespace.
+	Namespace string `protobuf:"bytes,6,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The statement's timestamp, in microseconds since the Unix epoch.
+	NowUs int64 `protobuf:"varint,7,opt,name=now_us,json=nowUs,proto3" json:"now_us,omitempty"`
+	// As in WriteRequest.
+	CatalogVersion uint64      `protobuf:"varint,8,opt,name=catalog_version,json=catalogVersion,proto3" json:"catalog_version,omitempty"`
+	Consistency    Consistency `protobuf:"varint,9,opt,name=consistency,proto3,enum=storage.v1.Consistency" json:"consistency,omitempty"`
+	// For CONSISTENCY_STALE.
+	MaxStalenessMs uint32 `protobuf:"varint,10,opt,name=max_staleness_ms,json=maxStalenessMs,proto3" json:"max_staleness_ms,omitempty"`
+	// The form of the rows that RunPlan returns. A stream is always Arrow.
+	Form *RowForm `protobuf:"bytes,11,opt,name=form,proto3" json:"form,omitempty"`
+	// The caller has a faster engine for large inputs, so RunPlan answers `large` as soon as it expects to read many rows.
+	Analytic bool `protobuf:"varint,12,opt,name=analytic,proto3" json:"analytic,omitempty"`
+	// The names of the fields in a stream's schema. Fields without a name here have an empty one.
+	ColumnNames   []string `protobuf:"bytes,13,rep,name=column_names,json=columnNames,proto3" json:"column_names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanRequest) Reset() {
+	*x = PlanRequest{}
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanRequest) ProtoMessage() {}
+
+func (x *PlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
+func (*PlanRequest) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *PlanRequest) GetIdentity() *v1.Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetPlanId() []byte {
+	if x != nil {
+		return x.PlanId
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetPlan() []byte {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetParams() []byte {
+	if x != nil {
+		return x.Params
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetTables() []*PlanTable {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *PlanRequest) GetNowUs() int64 {
+	if x != nil {
+		return x.NowUs
+	}
+	return 0
+}
+
+func (x *PlanRequest) GetCatalogVersion() uint64 {
+	if x != nil {
+		return x.CatalogVersion
+	}
+	return 0
+}
+
+func (x *PlanRequest) GetConsistency() Consistency {
+	if x != nil {
+		return x.Consistency
+	}
+	return Consistency_CONSISTENCY_UNSPECIFIED
+}
+
+func (x *PlanRequest) GetMaxStalenessMs() uint32 {
+	if x != nil {
+		return x.MaxStalenessMs
+	}
+	return 0
+}
+
+func (x *PlanRequest) GetForm() *RowForm {
+	if x != nil {
+		return x.Form
+	}
+	return nil
+}
+
+func (x *PlanRequest) GetAnalytic() bool {
+	if x != nil {
+		return x.Analytic
+	}
+	return false
+}
+
+func (x *PlanRequest) GetColumnNames() []string {
+	if x != nil {
+		return x.ColumnNames
+	}
+	return nil
+}
+
+// PlanTable is the partition that one table reference of a plan reads.
+type PlanTable struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	// The partition's owner, as in ScanRequest.
+	UserId string `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// The condition of the table's policies for the identity. Absent if every row is visible.
+	Policy *v11.Expr `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"`
+	// As in ScanRequest.
+	Policies      bool `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanTable) Reset() {
+	*x = PlanTable{}
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanTable) ProtoMessage() {}
+
+func (x *PlanTable) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanTable.ProtoReflect.Descriptor instead.
+func (*PlanTable) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *PlanTable) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *PlanTable) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *PlanTable) GetPolicy() *v11.Expr {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *PlanTable) GetPolicies() bool {
+	if x != nil {
+		return x.Policies
+	}
+	return false
+}
+
+type RunPlanRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Plan          *PlanRequest           `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunPlanRequest) Reset() {
+	*x = RunPlanRequest{}
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunPlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunPlanRequest) ProtoMessage() {}
+
+func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunPlanRequest.ProtoReflect.Descriptor instead.
+func (*RunPlanRequest) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *RunPlanRequest) GetPlan() *PlanRequest {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+type RunPlanResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Result        *ReadResponse          `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunPlanResponse) Reset() {
+	*x = RunPlanResponse{}
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunPlanResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunPlanResponse) ProtoMessage() {}
+
+func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunPlanResponse.ProtoReflect.Descriptor instead.
+func (*RunPlanResponse) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *RunPlanResponse) GetResult() *ReadResponse {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 type ReadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Scan          *ScanRequest           `protobuf:"bytes,1,opt,name=scan,proto3" json:"scan,omitempty"`
@@ -2618,7 +2929,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2941,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2954,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReadRequest) GetScan() *ScanRequest {
@@ -2673,7 +2984,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2685,7 +2996,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2698,7 +3009,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReadResponse) GetRows() []byte {
@@ -2736,7 +3047,7 @@ type RowForm struct {
 
 func (x *RowForm) Reset() {
 	*x = RowForm{}
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +3059,7 @@ func (x *RowForm) String() string {
 func (*RowForm) ProtoMessage() {}
 
 func (x *RowForm) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +3072,7 @@ func (x *RowForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowForm.ProtoReflect.Descriptor instead.
 func (*RowForm) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RowForm) GetFormat() RowFormat {
@@ -2785,6 +3096,7 @@ func (x *RowForm) GetNames() []string {
 	return nil
 }
 
+// ScanHeader is the app_metadata of the first FlightData message of a scan.
 type ScanHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Every change up to this _seq is in the rows, none after it.
@@ -2797,7 +3109,7 @@ type ScanHeader struct {
 
 func (x *ScanHeader) Reset() {
 	*x = ScanHeader{}
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +3121,7 @@ func (x *ScanHeader) String() string {
 func (*ScanHeader) ProtoMessage() {}
 
 func (x *ScanHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +3134,7 @@ func (x *ScanHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanHeader.ProtoReflect.Descriptor instead.
 func (*ScanHeader) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ScanHeader) GetPosition() uint64 {
@@ -2859,7 +3171,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +3183,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +3196,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -2947,7 +3259,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2959,7 +3271,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2972,7 +3284,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Growth) GetColumnId() uint32 {
@@ -3002,7 +3314,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3326,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3339,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WatchRequest) GetRequest() isWatchRequest_Request {
@@ -3098,7 +3410,7 @@ type WatchAdd struct {
 
 func (x *WatchAdd) Reset() {
 	*x = WatchAdd{}
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3422,7 @@ func (x *WatchAdd) String() string {
 func (*WatchAdd) ProtoMessage() {}
 
 func (x *WatchAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3435,7 @@ func (x *WatchAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAdd.ProtoReflect.Descriptor instead.
 func (*WatchAdd) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchAdd) GetWatchId() uint64 {
@@ -3219,7 +3531,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3543,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3556,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WatchResponse) GetEvent() isWatchResponse_Event {
@@ -3347,7 +3659,7 @@ type Flushed struct {
 
 func (x *Flushed) Reset() {
 	*x = Flushed{}
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3359,7 +3671,7 @@ func (x *Flushed) String() string {
 func (*Flushed) ProtoMessage() {}
 
 func (x *Flushed) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3372,7 +3684,7 @@ func (x *Flushed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flushed.ProtoReflect.Descriptor instead.
 func (*Flushed) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Flushed) GetWatchId() uint64 {
@@ -3400,7 +3712,7 @@ type WatchStarted struct {
 
 func (x *WatchStarted) Reset() {
 	*x = WatchStarted{}
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3412,7 +3724,7 @@ func (x *WatchStarted) String() string {
 func (*WatchStarted) ProtoMessage() {}
 
 func (x *WatchStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3425,7 +3737,7 @@ func (x *WatchStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStarted.ProtoReflect.Descriptor instead.
 func (*WatchStarted) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchStarted) GetWatchId() uint64 {
@@ -3452,7 +3764,7 @@ type ChangeBatch struct {
 
 func (x *ChangeBatch) Reset() {
 	*x = ChangeBatch{}
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3464,7 +3776,7 @@ func (x *ChangeBatch) String() string {
 func (*ChangeBatch) ProtoMessage() {}
 
 func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3477,7 +3789,7 @@ func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBatch.ProtoReflect.Descriptor instead.
 func (*ChangeBatch) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ChangeBatch) GetWatchId() uint64 {
@@ -3509,7 +3821,7 @@ type WatchEnded struct {
 
 func (x *WatchEnded) Reset() {
 	*x = WatchEnded{}
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3521,7 +3833,7 @@ func (x *WatchEnded) String() string {
 func (*WatchEnded) ProtoMessage() {}
 
 func (x *WatchEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3534,7 +3846,7 @@ func (x *WatchEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEnded.ProtoReflect.Descriptor instead.
 func (*WatchEnded) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WatchEnded) GetWatchId() uint64 {
@@ -3576,7 +3888,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3588,7 +3900,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3601,7 +3913,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Progress) GetShard() uint32 {
@@ -3630,7 +3942,7 @@ type TableStatsRequest struct {
 
 func (x *TableStatsRequest) Reset() {
 	*x = TableStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3642,7 +3954,7 @@ func (x *TableStatsRequest) String() string {
 func (*TableStatsRequest) ProtoMessage() {}
 
 func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3655,7 +3967,7 @@ func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsRequest.ProtoReflect.Descriptor instead.
 func (*TableStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TableStatsRequest) GetTableId() uint32 {
@@ -3691,7 +4003,7 @@ type TableStatsResponse struct {
 
 func (x *TableStatsResponse) Reset() {
 	*x = TableStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +4015,7 @@ func (x *TableStatsResponse) String() string {
 func (*TableStatsResponse) ProtoMessage() {}
 
 func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +4028,7 @@ func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsResponse.ProtoReflect.Descriptor instead.
 func (*TableStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *TableStatsResponse) GetHotBytesEstimate() uint64 {
@@ -3776,7 +4088,7 @@ type NodeStatsRequest struct {
 
 func (x *NodeStatsRequest) Reset() {
 	*x = NodeStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3788,7 +4100,7 @@ func (x *NodeStatsRequest) String() string {
 func (*NodeStatsRequest) ProtoMessage() {}
 
 func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3801,7 +4113,7 @@ func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
 }
 
 type NodeStatsResponse struct {
@@ -3814,7 +4126,7 @@ type NodeStatsResponse struct {
 
 func (x *NodeStatsResponse) Reset() {
 	*x = NodeStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3826,7 +4138,7 @@ func (x *NodeStatsResponse) String() string {
 func (*NodeStatsResponse) ProtoMessage() {}
 
 func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3839,7 +4151,7 @@ func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeStatsResponse) GetMetrics() map[string]string {
@@ -3863,7 +4175,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3875,7 +4187,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3888,7 +4200,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PurgeRequest) GetShard() uint32 {
@@ -3927,7 +4239,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3939,7 +4251,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3952,7 +4264,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
 }
 
 type FlushRequest struct {
@@ -3969,7 +4281,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4293,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4306,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *FlushRequest) GetShard() uint32 {
@@ -4039,7 +4351,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4363,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4376,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FlushResponse) GetRows() uint64 {
@@ -4109,7 +4421,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4121,7 +4433,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4134,7 +4446,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CompactRequest) GetShard() uint32 {
@@ -4183,7 +4495,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4507,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4520,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CompactResponse) GetSegmentsRemoved() uint64 {
@@ -4268,7 +4580,7 @@ type ListManifestsRequest struct {
 
 func (x *ListManifestsRequest) Reset() {
 	*x = ListManifestsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4280,7 +4592,7 @@ func (x *ListManifestsRequest) String() string {
 func (*ListManifestsRequest) ProtoMessage() {}
 
 func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4293,7 +4605,7 @@ func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsRequest.ProtoReflect.Descriptor instead.
 func (*ListManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListManifestsRequest) GetShard() uint32 {
@@ -4334,7 +4646,7 @@ type ListManifestsResponse struct {
 
 func (x *ListManifestsResponse) Reset() {
 	*x = ListManifestsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4658,7 @@ func (x *ListManifestsResponse) String() string {
 func (*ListManifestsResponse) ProtoMessage() {}
 
 func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4671,7 @@ func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsResponse.ProtoReflect.Descriptor instead.
 func (*ListManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListManifestsResponse) GetManifests() []*Manifest {
@@ -4396,7 +4708,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4720,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4733,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Manifest) GetTableId() uint32 {
@@ -4505,7 +4817,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4517,7 +4829,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4530,7 +4842,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Segment) GetPath() string {
@@ -4659,7 +4971,7 @@ type SegmentColumn struct {
 
 func (x *SegmentColumn) Reset() {
 	*x = SegmentColumn{}
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4983,7 @@ func (x *SegmentColumn) String() string {
 func (*SegmentColumn) ProtoMessage() {}
 
 func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4996,7 @@ func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentColumn.ProtoReflect.Descriptor instead.
 func (*SegmentColumn) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SegmentColumn) GetColumnId() uint32 {
@@ -4726,7 +5038,7 @@ type FetchSegmentRequest struct {
 
 func (x *FetchSegmentRequest) Reset() {
 	*x = FetchSegmentRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +5050,7 @@ func (x *FetchSegmentRequest) String() string {
 func (*FetchSegmentRequest) ProtoMessage() {}
 
 func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +5063,7 @@ func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentRequest.ProtoReflect.Descriptor instead.
 func (*FetchSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FetchSegmentRequest) GetShard() uint32 {
@@ -4777,7 +5089,7 @@ type FetchSegmentResponse struct {
 
 func (x *FetchSegmentResponse) Reset() {
 	*x = FetchSegmentResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +5101,7 @@ func (x *FetchSegmentResponse) String() string {
 func (*FetchSegmentResponse) ProtoMessage() {}
 
 func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +5114,7 @@ func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentResponse.ProtoReflect.Descriptor instead.
 func (*FetchSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FetchSegmentResponse) GetData() []byte {
@@ -4824,7 +5136,7 @@ type HoldSegmentsRequest struct {
 
 func (x *HoldSegmentsRequest) Reset() {
 	*x = HoldSegmentsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +5148,7 @@ func (x *HoldSegmentsRequest) String() string {
 func (*HoldSegmentsRequest) ProtoMessage() {}
 
 func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +5161,7 @@ func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *HoldSegmentsRequest) GetShard() uint32 {
@@ -4881,7 +5193,7 @@ type HoldSegmentsResponse struct {
 
 func (x *HoldSegmentsResponse) Reset() {
 	*x = HoldSegmentsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4893,7 +5205,7 @@ func (x *HoldSegmentsResponse) String() string {
 func (*HoldSegmentsResponse) ProtoMessage() {}
 
 func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4906,7 +5218,7 @@ func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsResponse.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
 }
 
 type SurveyUserRequest struct {
@@ -4923,7 +5235,7 @@ type SurveyUserRequest struct {
 
 func (x *SurveyUserRequest) Reset() {
 	*x = SurveyUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5247,7 @@ func (x *SurveyUserRequest) String() string {
 func (*SurveyUserRequest) ProtoMessage() {}
 
 func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5260,7 @@ func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserRequest.ProtoReflect.Descriptor instead.
 func (*SurveyUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SurveyUserRequest) GetShard() uint32 {
@@ -4988,7 +5300,7 @@ type SurveyUserResponse struct {
 
 func (x *SurveyUserResponse) Reset() {
 	*x = SurveyUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5312,7 @@ func (x *SurveyUserResponse) String() string {
 func (*SurveyUserResponse) ProtoMessage() {}
 
 func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5325,7 @@ func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserResponse.ProtoReflect.Descriptor instead.
 func (*SurveyUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SurveyUserResponse) GetSurvey() *v1.ErasureSurvey {
@@ -5035,7 +5347,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5047,7 +5359,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5060,7 +5372,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *EraseUserRequest) GetShard() uint32 {
@@ -5102,7 +5414,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5114,7 +5426,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5127,7 +5439,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *EraseUserResponse) GetIndex() uint64 {
@@ -5159,7 +5471,7 @@ type ScrubUserRequest struct {
 
 func (x *ScrubUserRequest) Reset() {
 	*x = ScrubUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5171,7 +5483,7 @@ func (x *ScrubUserRequest) String() string {
 func (*ScrubUserRequest) ProtoMessage() {}
 
 func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5184,7 +5496,7 @@ func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserRequest.ProtoReflect.Descriptor instead.
 func (*ScrubUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ScrubUserRequest) GetShard() uint32 {
@@ -5238,7 +5550,7 @@ type ScrubUserResponse struct {
 
 func (x *ScrubUserResponse) Reset() {
 	*x = ScrubUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5562,7 @@ func (x *ScrubUserResponse) String() string {
 func (*ScrubUserResponse) ProtoMessage() {}
 
 func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5575,7 @@ func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserResponse.ProtoReflect.Descriptor instead.
 func (*ScrubUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ScrubUserResponse) GetFiles() uint64 {
@@ -5312,7 +5624,7 @@ type FreezeShardRequest struct {
 
 func (x *FreezeShardRequest) Reset() {
 	*x = FreezeShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5636,7 @@ func (x *FreezeShardRequest) String() string {
 func (*FreezeShardRequest) ProtoMessage() {}
 
 func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5649,7 @@ func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardRequest.ProtoReflect.Descriptor instead.
 func (*FreezeShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *FreezeShardRequest) GetShard() uint32 {
@@ -5364,7 +5676,7 @@ type FreezeShardResponse struct {
 
 func (x *FreezeShardResponse) Reset() {
 	*x = FreezeShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5688,7 @@ func (x *FreezeShardResponse) String() string {
 func (*FreezeShardResponse) ProtoMessage() {}
 
 func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5701,7 @@ func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardResponse.ProtoReflect.Descriptor instead.
 func (*FreezeShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *FreezeShardResponse) GetServerId() string {
@@ -5409,7 +5721,7 @@ type ViewShardRequest struct {
 
 func (x *ViewShardRequest) Reset() {
 	*x = ViewShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5421,7 +5733,7 @@ func (x *ViewShardRequest) String() string {
 func (*ViewShardRequest) ProtoMessage() {}
 
 func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5434,7 +5746,7 @@ func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardRequest.ProtoReflect.Descriptor instead.
 func (*ViewShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ViewShardRequest) GetShard() uint32 {
@@ -5461,7 +5773,7 @@ type ViewShardResponse struct {
 
 func (x *ViewShardResponse) Reset() {
 	*x = ViewShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5785,7 @@ func (x *ViewShardResponse) String() string {
 func (*ViewShardResponse) ProtoMessage() {}
 
 func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5798,7 @@ func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardResponse.ProtoReflect.Descriptor instead.
 func (*ViewShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ViewShardResponse) GetPosition() uint64 {
@@ -5506,7 +5818,7 @@ type ThawShardRequest struct {
 
 func (x *ThawShardRequest) Reset() {
 	*x = ThawShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +5830,7 @@ func (x *ThawShardRequest) String() string {
 func (*ThawShardRequest) ProtoMessage() {}
 
 func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +5843,7 @@ func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardRequest.ProtoReflect.Descriptor instead.
 func (*ThawShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ThawShardRequest) GetShard() uint32 {
@@ -5556,7 +5868,7 @@ type ThawShardResponse struct {
 
 func (x *ThawShardResponse) Reset() {
 	*x = ThawShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5568,7 +5880,7 @@ func (x *ThawShardResponse) String() string {
 func (*ThawShardResponse) ProtoMessage() {}
 
 func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5581,7 +5893,7 @@ func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardResponse.ProtoReflect.Descriptor instead.
 func (*ThawShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
 }
 
 type WriteBackupRequest struct {
@@ -5606,7 +5918,7 @@ type WriteBackupRequest struct {
 
 func (x *WriteBackupRequest) Reset() {
 	*x = WriteBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5930,7 @@ func (x *WriteBackupRequest) String() string {
 func (*WriteBackupRequest) ProtoMessage() {}
 
 func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5943,7 @@ func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupRequest.ProtoReflect.Descriptor instead.
 func (*WriteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WriteBackupRequest) GetShard() uint32 {
@@ -5712,7 +6024,7 @@ type WriteBackupResponse struct {
 
 func (x *WriteBackupResponse) Reset() {
 	*x = WriteBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5724,7 +6036,7 @@ func (x *WriteBackupResponse) String() string {
 func (*WriteBackupResponse) ProtoMessage() {}
 
 func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5737,7 +6049,7 @@ func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupResponse.ProtoReflect.Descriptor instead.
 func (*WriteBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *WriteBackupResponse) GetFiles() uint64 {
@@ -5789,7 +6101,7 @@ type ImportRequest struct {
 
 func (x *ImportRequest) Reset() {
 	*x = ImportRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +6113,7 @@ func (x *ImportRequest) String() string {
 func (*ImportRequest) ProtoMessage() {}
 
 func (x *ImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +6126,7 @@ func (x *ImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRequest.ProtoReflect.Descriptor instead.
 func (*ImportRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ImportRequest) GetShard() uint32 {
@@ -5859,7 +6171,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5871,7 +6183,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5884,7 +6196,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ImportRow) GetKey() []byte {
@@ -5916,7 +6228,7 @@ type ImportResponse struct {
 
 func (x *ImportResponse) Reset() {
 	*x = ImportResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6240,7 @@ func (x *ImportResponse) String() string {
 func (*ImportResponse) ProtoMessage() {}
 
 func (x *ImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6253,7 @@ func (x *ImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResponse.ProtoReflect.Descriptor instead.
 func (*ImportResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
 }
 
 type DescribeBackupRequest struct {
@@ -5954,7 +6266,7 @@ type DescribeBackupRequest struct {
 
 func (x *DescribeBackupRequest) Reset() {
 	*x = DescribeBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5966,7 +6278,7 @@ func (x *DescribeBackupRequest) String() string {
 func (*DescribeBackupRequest) ProtoMessage() {}
 
 func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5979,7 +6291,7 @@ func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DescribeBackupRequest) GetPath() string {
@@ -6008,7 +6320,7 @@ type DescribeBackupResponse struct {
 
 func (x *DescribeBackupResponse) Reset() {
 	*x = DescribeBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6332,7 @@ func (x *DescribeBackupResponse) String() string {
 func (*DescribeBackupResponse) ProtoMessage() {}
 
 func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6345,7 @@ func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DescribeBackupResponse) GetBackup() *v1.Backup {
@@ -6071,7 +6383,7 @@ type BackupTable struct {
 
 func (x *BackupTable) Reset() {
 	*x = BackupTable{}
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6083,7 +6395,7 @@ func (x *BackupTable) String() string {
 func (*BackupTable) ProtoMessage() {}
 
 func (x *BackupTable) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6096,7 +6408,7 @@ func (x *BackupTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTable.ProtoReflect.Descriptor instead.
 func (*BackupTable) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *BackupTable) GetNamespace() string {
@@ -6144,7 +6456,7 @@ type CountNullsRequest struct {
 
 func (x *CountNullsRequest) Reset() {
 	*x = CountNullsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6468,7 @@ func (x *CountNullsRequest) String() string {
 func (*CountNullsRequest) ProtoMessage() {}
 
 func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6481,7 @@ func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsRequest.ProtoReflect.Descriptor instead.
 func (*CountNullsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CountNullsRequest) GetShard() uint32 {
@@ -6227,7 +6539,7 @@ type CountNullsResponse struct {
 
 func (x *CountNullsResponse) Reset() {
 	*x = CountNullsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6239,7 +6551,7 @@ func (x *CountNullsResponse) String() string {
 func (*CountNullsResponse) ProtoMessage() {}
 
 func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6252,7 +6564,7 @@ func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsResponse.ProtoReflect.Descriptor instead.
 func (*CountNullsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *CountNullsResponse) GetRows() uint64 {
@@ -6453,7 +6765,31 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x10 \x01(\rR\x0emaxStalenessMs\x12\x1b\n" +
 	"\tall_users\x18\x11 \x01(\bR\ballUsers\x12.\n" +
 	"\bcatch_up\x18\x12 \x01(\x0e2\x13.storage.v1.CatchUpR\acatchUp\x12\x1a\n" +
-	"\bpolicies\x18\x13 \x01(\bR\bpolicies\"c\n" +
+	"\bpolicies\x18\x13 \x01(\bR\bpolicies\"\xde\x03\n" +
+	"\vPlanRequest\x120\n" +
+	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x17\n" +
+	"\aplan_id\x18\x02 \x01(\fR\x06planId\x12\x12\n" +
+	"\x04plan\x18\x03 \x01(\fR\x04plan\x12\x16\n" +
+	"\x06params\x18\x04 \x01(\fR\x06params\x12-\n" +
+	"\x06tables\x18\x05 \x03(\v2\x15.storage.v1.PlanTableR\x06tables\x12\x1c\n" +
+	"\tnamespace\x18\x06 \x01(\tR\tnamespace\x12\x15\n" +
+	"\x06now_us\x18\a \x01(\x03R\x05nowUs\x12'\n" +
+	"\x0fcatalog_version\x18\b \x01(\x04R\x0ecatalogVersion\x129\n" +
+	"\vconsistency\x18\t \x01(\x0e2\x17.storage.v1.ConsistencyR\vconsistency\x12(\n" +
+	"\x10max_staleness_ms\x18\n" +
+	" \x01(\rR\x0emaxStalenessMs\x12'\n" +
+	"\x04form\x18\v \x01(\v2\x13.storage.v1.RowFormR\x04form\x12\x1a\n" +
+	"\banalytic\x18\f \x01(\bR\banalytic\x12!\n" +
+	"\fcolumn_names\x18\r \x03(\tR\vcolumnNames\"}\n" +
+	"\tPlanTable\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x17\n" +
+	"\auser_id\x18\x02 \x01(\tR\x06userId\x12%\n" +
+	"\x06policy\x18\x03 \x01(\v2\r.expr.v1.ExprR\x06policy\x12\x1a\n" +
+	"\bpolicies\x18\x04 \x01(\bR\bpolicies\"=\n" +
+	"\x0eRunPlanRequest\x12+\n" +
+	"\x04plan\x18\x01 \x01(\v2\x17.storage.v1.PlanRequestR\x04plan\"C\n" +
+	"\x0fRunPlanResponse\x120\n" +
+	"\x06result\x18\x01 \x01(\v2\x18.storage.v1.ReadResponseR\x06result\"c\n" +
 	"\vReadRequest\x12+\n" +
 	"\x04scan\x18\x01 \x01(\v2\x17.storage.v1.ScanRequestR\x04scan\x12'\n" +
 	"\x04form\x18\x02 \x01(\v2\x13.storage.v1.RowFormR\x04form\"U\n" +
@@ -6764,13 +7100,14 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_INSERT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_KIND_UPDATE\x10\x02\x12\x16\n" +
-	"\x12CHANGE_KIND_DELETE\x10\x032\xfd\x12\n" +
+	"\x12CHANGE_KIND_DELETE\x10\x032\xc1\x13\n" +
 	"\x0eStorageService\x12<\n" +
 	"\x05Write\x12\x18.storage.v1.WriteRequest\x1a\x19.storage.v1.WriteResponse\x12R\n" +
 	"\vWriteStream\x12\x1e.storage.v1.WriteStreamRequest\x1a\x1f.storage.v1.WriteStreamResponse(\x010\x01\x12?\n" +
 	"\x06Commit\x12\x19.storage.v1.CommitRequest\x1a\x1a.storage.v1.CommitResponse\x12N\n" +
 	"\vCheckCommit\x12\x1e.storage.v1.CheckCommitRequest\x1a\x1f.storage.v1.CheckCommitResponse\x129\n" +
-	"\x04Read\x12\x17.storage.v1.ReadRequest\x1a\x18.storage.v1.ReadResponse\x12@\n" +
+	"\x04Read\x12\x17.storage.v1.ReadRequest\x1a\x18.storage.v1.ReadResponse\x12B\n" +
+	"\aRunPlan\x12\x1a.storage.v1.RunPlanRequest\x1a\x1b.storage.v1.RunPlanResponse\x12@\n" +
 	"\x05Watch\x12\x18.storage.v1.WatchRequest\x1a\x19.storage.v1.WatchResponse(\x010\x01\x12K\n" +
 	"\n" +
 	"TableStats\x12\x1d.storage.v1.TableStatsRequest\x1a\x1e.storage.v1.TableStatsResponse\x12H\n" +
@@ -6816,7 +7153,7 @@ func file_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_storage_v1_storage_proto_goTypes = []any{
 	(Durability)(0),                  // 0: storage.v1.Durability
 	(Operation)(0),                   // 1: storage.v1.Operation
@@ -6858,87 +7195,91 @@ var file_storage_v1_storage_proto_goTypes = []any{
 	(*WriteStreamResponse)(nil),      // 37: storage.v1.WriteStreamResponse
 	(*Error)(nil),                    // 38: storage.v1.Error
 	(*ScanRequest)(nil),              // 39: storage.v1.ScanRequest
-	(*ReadRequest)(nil),              // 40: storage.v1.ReadRequest
-	(*ReadResponse)(nil),             // 41: storage.v1.ReadResponse
-	(*RowForm)(nil),                  // 42: storage.v1.RowForm
-	(*ScanHeader)(nil),               // 43: storage.v1.ScanHeader
-	(*Change)(nil),                   // 44: storage.v1.Change
-	(*Growth)(nil),                   // 45: storage.v1.Growth
-	(*WatchRequest)(nil),             // 46: storage.v1.WatchRequest
-	(*WatchAdd)(nil),                 // 47: storage.v1.WatchAdd
-	(*WatchResponse)(nil),            // 48: storage.v1.WatchResponse
-	(*Flushed)(nil),                  // 49: storage.v1.Flushed
-	(*WatchStarted)(nil),             // 50: storage.v1.WatchStarted
-	(*ChangeBatch)(nil),              // 51: storage.v1.ChangeBatch
-	(*WatchEnded)(nil),               // 52: storage.v1.WatchEnded
-	(*Progress)(nil),                 // 53: storage.v1.Progress
-	(*TableStatsRequest)(nil),        // 54: storage.v1.TableStatsRequest
-	(*TableStatsResponse)(nil),       // 55: storage.v1.TableStatsResponse
-	(*NodeStatsRequest)(nil),         // 56: storage.v1.NodeStatsRequest
-	(*NodeStatsResponse)(nil),        // 57: storage.v1.NodeStatsResponse
-	(*PurgeRequest)(nil),             // 58: storage.v1.PurgeRequest
-	(*PurgeResponse)(nil),            // 59: storage.v1.PurgeResponse
-	(*FlushRequest)(nil),             // 60: storage.v1.FlushRequest
-	(*FlushResponse)(nil),            // 61: storage.v1.FlushResponse
-	(*CompactRequest)(nil),           // 62: storage.v1.CompactRequest
-	(*CompactResponse)(nil),          // 63: storage.v1.CompactResponse
-	(*ListManifestsRequest)(nil),     // 64: storage.v1.ListManifestsRequest
-	(*ListManifestsResponse)(nil),    // 65: storage.v1.ListManifestsResponse
-	(*Manifest)(nil),                 // 66: storage.v1.Manifest
-	(*Segment)(nil),                  // 67: storage.v1.Segment
-	(*SegmentColumn)(nil),            // 68: storage.v1.SegmentColumn
-	(*FetchSegmentRequest)(nil),      // 69: storage.v1.FetchSegmentRequest
-	(*FetchSegmentResponse)(nil),     // 70: storage.v1.FetchSegmentResponse
-	(*HoldSegmentsRequest)(nil),      // 71: storage.v1.HoldSegmentsRequest
-	(*HoldSegmentsResponse)(nil),     // 72: storage.v1.HoldSegmentsResponse
-	(*SurveyUserRequest)(nil),        // 73: storage.v1.SurveyUserRequest
-	(*SurveyUserResponse)(nil),       // 74: storage.v1.SurveyUserResponse
-	(*EraseUserRequest)(nil),         // 75: storage.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),        // 76: storage.v1.EraseUserResponse
-	(*ScrubUserRequest)(nil),         // 77: storage.v1.ScrubUserRequest
-	(*ScrubUserResponse)(nil),        // 78: storage.v1.ScrubUserResponse
-	(*FreezeShardRequest)(nil),       // 79: storage.v1.FreezeShardRequest
-	(*FreezeShardResponse)(nil),      // 80: storage.v1.FreezeShardResponse
-	(*ViewShardRequest)(nil),         // 81: storage.v1.ViewShardRequest
-	(*ViewShardResponse)(nil),        // 82: storage.v1.ViewShardResponse
-	(*ThawShardRequest)(nil),         // 83: storage.v1.ThawShardRequest
-	(*ThawShardResponse)(nil),        // 84: storage.v1.ThawShardResponse
-	(*WriteBackupRequest)(nil),       // 85: storage.v1.WriteBackupRequest
-	(*WriteBackupResponse)(nil),      // 86: storage.v1.WriteBackupResponse
-	(*ImportRequest)(nil),            // 87: storage.v1.ImportRequest
-	(*ImportRow)(nil),                // 88: storage.v1.ImportRow
-	(*ImportResponse)(nil),           // 89: storage.v1.ImportResponse
-	(*DescribeBackupRequest)(nil),    // 90: storage.v1.DescribeBackupRequest
-	(*DescribeBackupResponse)(nil),   // 91: storage.v1.DescribeBackupResponse
-	(*BackupTable)(nil),              // 92: storage.v1.BackupTable
-	(*CountNullsRequest)(nil),        // 93: storage.v1.CountNullsRequest
-	(*CountNullsResponse)(nil),       // 94: storage.v1.CountNullsResponse
-	nil,                              // 95: storage.v1.Error.FieldsEntry
-	nil,                              // 96: storage.v1.WatchEnded.FieldsEntry
-	nil,                              // 97: storage.v1.NodeStatsResponse.MetricsEntry
-	(*v1.Storage)(nil),               // 98: catalog.v1.Storage
-	(*v1.Identity)(nil),              // 99: catalog.v1.Identity
-	(*TopicAck)(nil),                 // 100: storage.v1.TopicAck
-	(*v11.Expr)(nil),                 // 101: expr.v1.Expr
-	(*v11.OrderBy)(nil),              // 102: expr.v1.OrderBy
-	(*v1.ErasureSurvey)(nil),         // 103: catalog.v1.ErasureSurvey
-	(*v1.KeptFiles)(nil),             // 104: catalog.v1.KeptFiles
-	(*v1.Table)(nil),                 // 105: catalog.v1.Table
-	(*v1.Backup)(nil),                // 106: catalog.v1.Backup
+	(*PlanRequest)(nil),              // 40: storage.v1.PlanRequest
+	(*PlanTable)(nil),                // 41: storage.v1.PlanTable
+	(*RunPlanRequest)(nil),           // 42: storage.v1.RunPlanRequest
+	(*RunPlanResponse)(nil),          // 43: storage.v1.RunPlanResponse
+	(*ReadRequest)(nil),              // 44: storage.v1.ReadRequest
+	(*ReadResponse)(nil),             // 45: storage.v1.ReadResponse
+	(*RowForm)(nil),                  // 46: storage.v1.RowForm
+	(*ScanHeader)(nil),               // 47: storage.v1.ScanHeader
+	(*Change)(nil),                   // 48: storage.v1.Change
+	(*Growth)(nil),                   // 49: storage.v1.Growth
+	(*WatchRequest)(nil),             // 50: storage.v1.WatchRequest
+	(*WatchAdd)(nil),                 // 51: storage.v1.WatchAdd
+	(*WatchResponse)(nil),            // 52: storage.v1.WatchResponse
+	(*Flushed)(nil),                  // 53: storage.v1.Flushed
+	(*WatchStarted)(nil),             // 54: storage.v1.WatchStarted
+	(*ChangeBatch)(nil),              // 55: storage.v1.ChangeBatch
+	(*WatchEnded)(nil),               // 56: storage.v1.WatchEnded
+	(*Progress)(nil),                 // 57: storage.v1.Progress
+	(*TableStatsRequest)(nil),        // 58: storage.v1.TableStatsRequest
+	(*TableStatsResponse)(nil),       // 59: storage.v1.TableStatsResponse
+	(*NodeStatsRequest)(nil),         // 60: storage.v1.NodeStatsRequest
+	(*NodeStatsResponse)(nil),        // 61: storage.v1.NodeStatsResponse
+	(*PurgeRequest)(nil),             // 62: storage.v1.PurgeRequest
+	(*PurgeResponse)(nil),            // 63: storage.v1.PurgeResponse
+	(*FlushRequest)(nil),             // 64: storage.v1.FlushRequest
+	(*FlushResponse)(nil),            // 65: storage.v1.FlushResponse
+	(*CompactRequest)(nil),           // 66: storage.v1.CompactRequest
+	(*CompactResponse)(nil),          // 67: storage.v1.CompactResponse
+	(*ListManifestsRequest)(nil),     // 68: storage.v1.ListManifestsRequest
+	(*ListManifestsResponse)(nil),    // 69: storage.v1.ListManifestsResponse
+	(*Manifest)(nil),                 // 70: storage.v1.Manifest
+	(*Segment)(nil),                  // 71: storage.v1.Segment
+	(*SegmentColumn)(nil),            // 72: storage.v1.SegmentColumn
+	(*FetchSegmentRequest)(nil),      // 73: storage.v1.FetchSegmentRequest
+	(*FetchSegmentResponse)(nil),     // 74: storage.v1.FetchSegmentResponse
+	(*HoldSegmentsRequest)(nil),      // 75: storage.v1.HoldSegmentsRequest
+	(*HoldSegmentsResponse)(nil),     // 76: storage.v1.HoldSegmentsResponse
+	(*SurveyUserRequest)(nil),        // 77: storage.v1.SurveyUserRequest
+	(*SurveyUserResponse)(nil),       // 78: storage.v1.SurveyUserResponse
+	(*EraseUserRequest)(nil),         // 79: storage.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),        // 80: storage.v1.EraseUserResponse
+	(*ScrubUserRequest)(nil),         // 81: storage.v1.ScrubUserRequest
+	(*ScrubUserResponse)(nil),        // 82: storage.v1.ScrubUserResponse
+	(*FreezeShardRequest)(nil),       // 83: storage.v1.FreezeShardRequest
+	(*FreezeShardResponse)(nil),      // 84: storage.v1.FreezeShardResponse
+	(*ViewShardRequest)(nil),         // 85: storage.v1.ViewShardRequest
+	(*ViewShardResponse)(nil),        // 86: storage.v1.ViewShardResponse
+	(*ThawShardRequest)(nil),         // 87: storage.v1.ThawShardRequest
+	(*ThawShardResponse)(nil),        // 88: storage.v1.ThawShardResponse
+	(*WriteBackupRequest)(nil),       // 89: storage.v1.WriteBackupRequest
+	(*WriteBackupResponse)(nil),      // 90: storage.v1.WriteBackupResponse
+	(*ImportRequest)(nil),            // 91: storage.v1.ImportRequest
+	(*ImportRow)(nil),                // 92: storage.v1.ImportRow
+	(*ImportResponse)(nil),           // 93: storage.v1.ImportResponse
+	(*DescribeBackupRequest)(nil),    // 94: storage.v1.DescribeBackupRequest
+	(*DescribeBackupResponse)(nil),   // 95: storage.v1.DescribeBackupResponse
+	(*BackupTable)(nil),              // 96: storage.v1.BackupTable
+	(*CountNullsRequest)(nil),        // 97: storage.v1.CountNullsRequest
+	(*CountNullsResponse)(nil),       // 98: storage.v1.CountNullsResponse
+	nil,                              // 99: storage.v1.Error.FieldsEntry
+	nil,                              // 100: storage.v1.WatchEnded.FieldsEntry
+	nil,                              // 101: storage.v1.NodeStatsResponse.MetricsEntry
+	(*v1.Storage)(nil),               // 102: catalog.v1.Storage
+	(*v1.Identity)(nil),              // 103: catalog.v1.Identity
+	(*TopicAck)(nil),                 // 104: storage.v1.TopicAck
+	(*v11.Expr)(nil),                 // 105: expr.v1.Expr
+	(*v11.OrderBy)(nil),              // 106: expr.v1.OrderBy
+	(*v1.ErasureSurvey)(nil),         // 107: catalog.v1.ErasureSurvey
+	(*v1.KeptFiles)(nil),             // 108: catalog.v1.KeptFiles
+	(*v1.Table)(nil),                 // 109: catalog.v1.Table
+	(*v1.Backup)(nil),                // 110: catalog.v1.Backup
 }
 var file_storage_v1_storage_proto_depIdxs = []int32{
 	15,  // 0: storage.v1.RestoreUserResponse.rows:type_name -> storage.v1.RestoredRows
 	15,  // 1: storage.v1.RestoreRowsResponse.rows:type_name -> storage.v1.RestoredRows
-	98,  // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
-	99,  // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
+	102, // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
+	103, // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
 	27,  // 4: storage.v1.WriteRequest.writes:type_name -> storage.v1.TableWrite
 	25,  // 5: storage.v1.WriteRequest.lease:type_name -> storage.v1.Lease
-	100, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
+	104, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
 	26,  // 7: storage.v1.Lease.writer:type_name -> storage.v1.LeaseWriter
 	1,   // 8: storage.v1.TableWrite.operation:type_name -> storage.v1.Operation
 	2,   // 9: storage.v1.TableWrite.on_conflict:type_name -> storage.v1.OnConflict
 	28,  // 10: storage.v1.TableWrite.checks:type_name -> storage.v1.RowCheck
-	101, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
+	105, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
 	0,   // 12: storage.v1.WriteResponse.durability:type_name -> storage.v1.Durability
 	35,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
 	32,  // 14: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
@@ -6948,106 +7289,115 @@ var file_storage_v1_storage_proto_depIdxs = []int32{
 	24,  // 18: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
 	29,  // 19: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
 	38,  // 20: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
-	95,  // 21: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
-	99,  // 22: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
-	101, // 23: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
-	102, // 24: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
+	99,  // 21: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
+	103, // 22: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
+	105, // 23: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
+	106, // 24: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
 	4,   // 25: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
 	3,   // 26: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
-	39,  // 27: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
-	42,  // 28: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
-	5,   // 29: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
-	6,   // 30: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
-	45,  // 31: storage.v1.Change.growth:type_name -> storage.v1.Growth
-	47,  // 32: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
-	99,  // 33: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
-	50,  // 34: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
-	51,  // 35: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
-	52,  // 36: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
-	53,  // 37: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
-	49,  // 38: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
-	44,  // 39: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
-	96,  // 40: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
-	97,  // 41: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
-	66,  // 42: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
-	68,  // 43: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
-	67,  // 44: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
-	103, // 45: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
-	104, // 46: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	104, // 47: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	105, // 48: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
-	88,  // 49: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
-	106, // 50: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
-	92,  // 51: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
-	24,  // 52: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
-	36,  // 53: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
-	32,  // 54: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
-	30,  // 55: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
-	40,  // 56: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
-	46,  // 57: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
-	54,  // 58: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
-	56,  // 59: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
-	58,  // 60: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
-	60,  // 61: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
-	62,  // 62: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
-	64,  // 63: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
-	69,  // 64: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
-	71,  // 65: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
-	73,  // 66: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
-	75,  // 67: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
-	77,  // 68: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
-	18,  // 69: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
-	20,  // 70: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
-	22,  // 71: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
-	79,  // 72: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
-	81,  // 73: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
-	83,  // 74: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
-	85,  // 75: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
-	87,  // 76: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
-	90,  // 77: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
-	11,  // 78: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
-	13,  // 79: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
-	16,  // 80: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
-	93,  // 81: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
-	9,   // 82: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
-	7,   // 83: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
-	29,  // 84: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
-	37,  // 85: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
-	34,  // 86: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
-	31,  // 87: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
-	41,  // 88: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
-	48,  // 89: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
-	55,  // 90: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
-	57,  // 91: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
-	59,  // 92: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
-	61,  // 93: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
-	63,  // 94: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
-	65,  // 95: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
-	70,  // 96: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
-	72,  // 97: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
-	74,  // 98: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
-	76,  // 99: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
-	78,  // 100: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
-	19,  // 101: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
-	21,  // 102: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
-	23,  // 103: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
-	80,  // 104: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
-	82,  // 105: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
-	84,  // 106: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
-	86,  // 107: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
-	89,  // 108: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
-	91,  // 109: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
-	12,  // 110: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
-	14,  // 111: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
-	17,  // 112: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
-	94,  // 113: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
-	10,  // 114: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
-	8,   // 115: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
-	84,  // [84:116] is the sub-list for method output_type
-	52,  // [52:84] is the sub-list for method input_type
-	52,  // [52:52] is the sub-list for extension type_name
-	52,  // [52:52] is the sub-list for extension extendee
-	0,   // [0:52] is the sub-list for field type_name
+	103, // 27: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
+	41,  // 28: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
+	4,   // 29: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
+	46,  // 30: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
+	105, // 31: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
+	40,  // 32: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
+	45,  // 33: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
+	39,  // 34: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
+	46,  // 35: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
+	5,   // 36: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
+	6,   // 37: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
+	49,  // 38: storage.v1.Change.growth:type_name -> storage.v1.Growth
+	51,  // 39: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
+	103, // 40: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
+	54,  // 41: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
+	55,  // 42: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
+	56,  // 43: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
+	57,  // 44: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
+	53,  // 45: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
+	48,  // 46: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
+	100, // 47: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
+	101, // 48: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
+	70,  // 49: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
+	72,  // 50: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
+	71,  // 51: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
+	107, // 52: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
+	108, // 53: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	108, // 54: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	109, // 55: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
+	92,  // 56: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
+	110, // 57: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
+	96,  // 58: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
+	24,  // 59: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
+	36,  // 60: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
+	32,  // 61: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
+	30,  // 62: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
+	44,  // 63: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
+	42,  // 64: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
+	50,  // 65: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
+	58,  // 66: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
+	60,  // 67: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
+	62,  // 68: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
+	64,  // 69: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
+	66,  // 70: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
+	68,  // 71: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
+	73,  // 72: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
+	75,  // 73: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
+	77,  // 74: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
+	79,  // 75: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
+	81,  // 76: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
+	18,  // 77: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
+	20,  // 78: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
+	22,  // 79: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
+	83,  // 80: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
+	85,  // 81: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
+	87,  // 82: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
+	89,  // 83: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
+	91,  // 84: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
+	94,  // 85: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
+	11,  // 86: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
+	13,  // 87: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
+	16,  // 88: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
+	97,  // 89: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
+	9,   // 90: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
+	7,   // 91: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
+	29,  // 92: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
+	37,  // 93: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
+	34,  // 94: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
+	31,  // 95: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
+	45,  // 96: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
+	43,  // 97: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
+	52,  // 98: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
+	59,  // 99: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
+	61,  // 100: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
+	63,  // 101: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
+	65,  // 102: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
+	67,  // 103: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
+	69,  // 104: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
+	74,  // 105: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
+	76,  // 106: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
+	78,  // 107: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
+	80,  // 108: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
+	82,  // 109: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
+	19,  // 110: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
+	21,  // 111: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
+	23,  // 112: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
+	84,  // 113: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
+	86,  // 114: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
+	88,  // 115: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
+	90,  // 116: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
+	93,  // 117: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
+	95,  // 118: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
+	12,  // 119: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
+	14,  // 120: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
+	17,  // 121: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
+	98,  // 122: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
+	10,  // 123: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
+	8,   // 124: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
+	92,  // [92:125] is the sub-list for method output_type
+	59,  // [59:92] is the sub-list for method input_type
+	59,  // [59:59] is the sub-list for extension type_name
+	59,  // [59:59] is the sub-list for extension extendee
+	0,   // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_storage_v1_storage_proto_init() }
@@ -7056,25 +7406,25 @@ func file_storage_v1_storage_proto_init() {
 		return
 	}
 	file_storage_v1_topic_proto_init()
-	file_storage_v1_storage_proto_msgTypes[39].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[43].OneofWrappers = []any{
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[41].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[45].OneofWrappers = []any{
 		(*WatchResponse_Started)(nil),
 		(*WatchResponse_Changes)(nil),
 		(*WatchResponse_Ended)(nil),
 		(*WatchResponse_Progress)(nil),
 		(*WatchResponse_Flushed)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[47].OneofWrappers = []any{}
+	file_storage_v1_storage_proto_msgTypes[51].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_v1_storage_proto_rawDesc), len(file_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   91,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

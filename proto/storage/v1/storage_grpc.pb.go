@@ -28,6 +28,7 @@ const (
 	StorageService_Commit_FullMethodName           = "/storage.v1.StorageService/Commit"
 	StorageService_CheckCommit_FullMethodName      = "/storage.v1.StorageService/CheckCommit"
 	StorageService_Read_FullMethodName             = "/storage.v1.StorageService/Read"
+	StorageService_RunPlan_FullMethodName          = "/storage.v1.StorageService/RunPlan"
 	StorageService_Watch_FullMethodName            = "/storage.v1.StorageService/Watch"
 	StorageService_TableStats_FullMethodName       = "/storage.v1.StorageService/TableStats"
 	StorageService_NodeStats_FullMethodName        = "/storage.v1.StorageService/NodeStats"
@@ -72,6 +73,8 @@ type StorageServiceClient interface {
 	CheckCommit(ctx context.Context, in *CheckCommitRequest, opts ...grpc.CallOption) (*CheckCommitResponse, error)
 	// Read answers a scan of few rows in one message, in the form that its reader wants. What turns out to be more is left to a Flight scan.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
+	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
+	RunPlan(ctx context.Context, in *RunPlanRequest, opts ...grpc.CallOption) (*RunPlanResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	TableStats(ctx context.Context, in *TableStatsRequest, opts ...grpc.CallOption) (*TableStatsResponse, error)
@@ -190,6 +193,16 @@ func (c *storageServiceClient) Read(ctx context.Context, in *ReadRequest, opts .
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadResponse)
 	err := c.cc.Invoke(ctx, StorageService_Read_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *storageServiceClient) RunPlan(ctx context.Context, in *RunPlanRequest, opts ...grpc.CallOption) (*RunPlanResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RunPlanResponse)
+	err := c.cc.Invoke(ctx, StorageService_RunPlan_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -502,6 +515,8 @@ type StorageServiceServer interface {
 	CheckCommit(context.Context, *CheckCommitRequest) (*CheckCommitResponse, error)
 	// Read answers a scan of few rows in one message, in the form that its reader wants. What turns out to be more is left to a Flight scan.
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
+	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
+	RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	TableStats(context.Context, *TableStatsRequest) (*TableStatsResponse, error)
@@ -587,6 +602,9 @@ func (UnimplementedStorageServiceServer) CheckCommit(context.Context, *CheckComm
 }
 func (UnimplementedStorageServiceServer) Read(context.Context, *ReadRequest) (*ReadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
+}
+func (UnimplementedStorageServiceServer) RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RunPlan not implemented")
 }
 func (UnimplementedStorageServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -765,6 +783,24 @@ func _StorageService_Read_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(StorageServiceServer).Read(ctx, req.(*ReadRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StorageService_RunPlan_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RunPlanRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageServiceServer).RunPlan(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageService_RunPlan_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageServiceServer).RunPlan(ctx, req.(*RunPlanRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1252,6 +1288,10 @@ var StorageService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Read",
 			Handler:    _StorageService_Read_Handler,
+		},
+		{
+			MethodName: "RunPlan",
+			Handler:    _StorageService_RunPlan_Handler,
 		},
 		{
 			MethodName: "TableStats",

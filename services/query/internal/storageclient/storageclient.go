@@ -113,7 +113,12 @@ func (c *Client) Scan(ctx context.Context, req *storagev1.ScanRequest) (*Reader,
 	if err != nil {
 		return nil, err
 	}
-	r := &Reader{raw: raw, measured: measure(ctx, req, began)}
+	return c.decode(raw, measure(ctx, req, began))
+}
+
+// decode reads the messages of a stream as batches.
+func (c *Client) decode(raw *Raw, m measured) (_ *Reader, err error) {
+	r := &Reader{raw: raw, measured: m}
 	first := raw.first
 	raw.first = nil
 	if r.reader, err = rowbatch.NewBatchReader(raw, first, c.alloc); err != nil {
@@ -129,15 +134,28 @@ func (c *Client) ScanRaw(ctx context.Context, req *storagev1.ScanRequest) (*Raw,
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "encode a scan: %w", err)
 	}
-	if req.GetConsistency() == storagev1.Consistency_CONSISTENCY_STALE {
-		if raw := c.anywhere(ctx, req.GetShard(), ticket); raw != nil {
+	return c.persist(ctx, req.GetShard(), req.GetConsistency(), func(ctx context.Context, to flight.FlightServiceClient) (flightStream, error) {
+		return to.DoGet(ctx, &flight.Ticket{Ticket: ticket})
+	})
+}
+
+// flightStream is the receiving side of a Flight call.
+type flightStream = flight.FlightService_DoGetClient
+
+// flightCall starts a Flight call that returns rows.
+type flightCall func(ctx context.Context, to flight.FlightServiceClient) (flightStream, error)
+
+// persist repeats a call until a replica of the shard has sent its first message.
+func (c *Client) persist(ctx context.Context, shard uint32, want storagev1.Consistency, call flightCall) (*Raw, error) {
+	if want == storagev1.Consistency_CONSISTENCY_STALE {
+		if raw := c.anywhere(ctx, shard, call); raw != nil {
 			return raw, nil
 		}
 	}
 	within := firstMessageWithin
 	var raw *Raw
-	err = router.Persist(ctx, openFor, func() (err error) {
-		raw, err = c.open(ctx, c.shards.Shard(req.GetShard()), ticket, within)
+	err := router.Persist(ctx, openFor, func() (err error) {
+		raw, err = c.open(ctx, c.shards.Shard(shard), call, within)
 		within = min(2*within, firstMessageMax)
 		return err
 	})
@@ -145,13 +163,13 @@ func (c *Client) ScanRaw(ctx context.Context, req *storagev1.ScanRequest) (*Raw,
 }
 
 // anywhere opens a stale scan at some replica; nil when none can serve it, which leaves the leader.
-func (c *Client) anywhere(ctx context.Context, shard uint32, ticket []byte) *Raw {
+func (c *Client) anywhere(ctx context.Context, shard uint32, call flightCall) *Raw {
 	for _, addr := range c.shards.Replicas(shard) {
 		conn, err := c.shards.Conn(addr)
 		if err != nil {
 			continue
 		}
-		if raw, err := c.open(ctx, conn, ticket, firstMessageWithin); err == nil {
+		if raw, err := c.open(ctx, conn, call, firstMessageWithin); err == nil {
 			return raw
 		}
 	}
@@ -159,10 +177,10 @@ func (c *Client) anywhere(ctx context.Context, shard uint32, ticket []byte) *Raw
 }
 
 // open starts a scan and reads its first message, with which the storage role says that it can run it.
-func (c *Client) open(ctx context.Context, conn grpc.ClientConnInterface, ticket []byte, within time.Duration) (*Raw, error) {
+func (c *Client) open(ctx context.Context, conn grpc.ClientConnInterface, call flightCall, within time.Duration) (*Raw, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	silent := time.AfterFunc(within, func() { cancel(errSilent) })
-	raw, err := begin(ctx, conn, ticket, func() { cancel(nil) })
+	raw, err := begin(ctx, conn, call, func() { cancel(nil) })
 	if !silent.Stop() && (err == nil || errors.Is(context.Cause(ctx), errSilent)) {
 		cancel(errSilent) // the first message may have come just then: the scan is cut all the same
 		return nil, errSilent
@@ -173,8 +191,8 @@ func (c *Client) open(ctx context.Context, conn grpc.ClientConnInterface, ticket
 // errSilent is a replica that is paused or cut off: another one is asked.
 var errSilent = dberr.New(dberr.Unavailable, "the storage node did not begin to respond in time: %w", keepalive.ErrTimeout)
 
-func begin(ctx context.Context, conn grpc.ClientConnInterface, ticket []byte, cancel func()) (*Raw, error) {
-	stream, err := flight.NewFlightServiceClient(conn).DoGet(ctx, &flight.Ticket{Ticket: ticket})
+func begin(ctx context.Context, conn grpc.ClientConnInterface, call flightCall, cancel func()) (*Raw, error) {
+	stream, err := call(ctx, flight.NewFlightServiceClient(conn))
 	if err != nil {
 		cancel()
 		return nil, dberr.FromStatus(err)
@@ -197,7 +215,7 @@ func begin(ctx context.Context, conn grpc.ClientConnInterface, ticket []byte, ca
 
 // Raw is a scan's messages as they arrive: the schema, then batches.
 type Raw struct {
-	stream   flight.FlightService_DoGetClient
+	stream   flightStream
 	cancel   func()
 	first    *flight.FlightData
 	position uint64
