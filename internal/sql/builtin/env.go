@@ -76,7 +76,10 @@ type Call struct {
 
 // Reserve must precede the allocation of a result or of scratch memory that can be much larger than the arguments. The
 // statement is charged for the largest reservation of each place.
-func (c *Call) Reserve(bytes int) error {
+func (c *Call) Reserve(bytes int) error { return c.Grow(bytes, bytes) }
+
+// Grow is Reserve for a value that is built piece by piece: it has reached a size, and only the added bytes are work.
+func (c *Call) Grow(bytes, added int) error {
 	if bytes < 0 || bytes > ValueBytesMax {
 		return dberr.New(dberr.LimitExceeded, "a computed value would be larger than the limit of %d MiB", ValueBytesMax>>20)
 	}
@@ -86,7 +89,7 @@ func (c *Call) Reserve(bytes int) error {
 		}
 		c.reserved = bytes
 	}
-	return c.Work(bytes)
+	return c.Work(added)
 }
 
 // Hold charges memory that an accumulator keeps, until the executor discards the groups.

@@ -26,10 +26,11 @@ const (
 	// join has a TableScan with terms on the outer row as its inner side, and a hash join has a Hash.
 	InnerJoin NodeOp = "join"
 	LeftJoin  NodeOp = "leftjoin"
-	// FullJoin needs a Hash as its inner side, which remembers the rows that matched.
+	// FullJoin needs a Hash with All as its inner side, which remembers the rows that matched.
 	FullJoin NodeOp = "fulljoin"
 	// Hash stores its input by the values of Keys, and produces the rows whose keys equal Exprs. It keeps the table
-	// across restarts while the outer slots that it reads stay the same. Without Keys it produces all rows.
+	// across restarts while the outer slots that it reads stay the same. Without Keys it produces all rows. The
+	// first lookup searches the input without storing it, unless All is set.
 	Hash NodeOp = "hash"
 
 	// Aggregate groups by Keys, which it writes to the first Slots. Calls fill the others.

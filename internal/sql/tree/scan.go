@@ -23,8 +23,8 @@ type Scan struct {
 	Exact bool `json:"exact,omitempty"`
 }
 
-// Term compares a column with a value that does not depend on the row. Op is Eq, Lt, Le, Gt, Ge or In. The value has
-// the datum kind of the column; for In it is an array of that kind.
+// Term compares a column with a value that does not depend on the row. Op is Eq, Lt, Le, Gt, Ge, In or IsNull. The
+// value has the datum kind of the column; for In it is an array of that kind, and for IsNull it is the constant true.
 type Term struct {
 	Column uint32 `json:"column"`
 	Op     ExprOp `json:"op"`
