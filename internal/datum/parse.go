@@ -231,6 +231,9 @@ func tooFine(number string) error {
 
 // Rounded is Rescale for values that are not written but computed: those of a NUMERIC without precision are rounded too.
 func Rounded(d Datum, t catalog.Type) (Datum, error) {
+	if v, ok := d.unscaledAt(t.Scale); ok && (int(t.Precision) >= len(powers) || absInt64(v) < powers[t.Precision]) {
+		return smallDecimal(v, t.Scale), nil
+	}
 	v := d.DecimalBig()
 	switch {
 	case d.scale < t.Scale:

@@ -71,6 +71,8 @@ type Function struct {
 	// Engine is the call in DuckDB's SQL, with $1, $2 and so on for the arguments, such as "lower($1)". It is set only
 	// if DuckDB gives the same value or also fails, for all inputs.
 	Engine string
+	// EngineOf replaces Engine when the call depends on modifiers or constants. It returns "" if there is no equal call.
+	EngineOf func(args []Argument, result types.Type) string
 
 	signature string
 }
@@ -91,6 +93,14 @@ type Accumulator interface {
 	Add(args []datum.Datum) error
 	// Result may be called several times, with calls of Add between them, as window frames do.
 	Result() (datum.Datum, error)
+}
+
+// EngineCall returns the call in DuckDB's SQL for these arguments; "" if there is none.
+func (f *Function) EngineCall(args []Argument, result types.Type) string {
+	if f.EngineOf != nil {
+		return f.EngineOf(args, result)
+	}
+	return f.Engine
 }
 
 // Signature identifies the declaration in plans, as in "lower(text)".
@@ -118,6 +128,9 @@ func index(f *Function, name string) {
 		args[i] = t.String()
 	}
 	f.signature = name + "(" + strings.Join(args, ", ") + ")"
+	if f.OrderedSet {
+		f.signature += " within group"
+	}
 	if _, taken := bySignature[f.signature]; taken {
 		panic("builtin: " + f.signature + " is declared twice")
 	}

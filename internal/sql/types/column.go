@@ -65,6 +65,8 @@ func (t Type) valueType() catalog.Type {
 func (t Type) ResultColumn(name string) catalog.Column {
 	c, def := catalog.Column{Name: name, Type: t.valueType()}, t.Definition()
 	switch {
+	case t.Long:
+		c.Type.Kind = catalog.BigInt
 	case t.Wide:
 		c.Type.Kind, c.PostgresOID = catalog.BigInt, def.OID
 	case t.Is(TimestampTZ) && !t.DateTime:

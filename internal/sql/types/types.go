@@ -42,6 +42,12 @@ type Modifier struct {
 	Padded bool   `json:"padded,omitempty"`
 	// Wide marks a smallint or integer that HTTP, gRPC and Flight carry as a BIGINT, such as the result of length.
 	Wide bool `json:"wide,omitempty"`
+	// Long marks an integer that was computed from a Wide one, such as length(x) + 1. It is Wide too, has the range of
+	// a bigint, and is a bigint to PostgreSQL clients as well.
+	Long bool `json:"long,omitempty"`
+	// Exact marks a bigint or a double precision that is a numeric in PostgreSQL, such as extract(hour from x) or the
+	// average of integers. As with a numeric, its quotients have a fraction and halves are rounded away from zero.
+	Exact bool `json:"exact,omitempty"`
 	// DateTime marks a timestamptz that was declared as DATETIME, which has its own name and Arrow type.
 	DateTime bool `json:"datetime,omitempty"`
 }
