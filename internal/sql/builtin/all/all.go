@@ -1,2 +1,7 @@
 // Package all registers every built-in function. Packages that bind or decode plans import it.
 package all
+
+import (
+	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/aggregatefn"
+	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/mathfn"
+)
