@@ -188,10 +188,20 @@ const (
 
 // oidsOfArrays are PostgreSQL's types of arrays, by the type of their elements.
 var oidsOfArrays = map[uint32]uint32{OIDBool: 1000, OIDChar: 1002, OIDName: 1003, OIDInt2: 1005, OIDInt4: 1007, OIDText: 1009, OIDInt8: 1016,
-	OIDFloat4: 1021, OIDFloat8: 1022, OIDOID: 1028, OIDTimestamp: 1115, OIDDate: 1182, OIDTimestampTZ: 1185, OIDInterval: 1187, OIDNumeric: 1231, OIDUUID: 2951}
+	OIDFloat4: 1021, OIDFloat8: 1022, OIDOID: 1028, OIDTimestamp: 1115, OIDDate: 1182, OIDTimestampTZ: 1185, OIDInterval: 1187, OIDNumeric: 1231, OIDUUID: 2951,
+	OIDBytea: 1001, OIDBPChar: 1014, OIDVarchar: 1015, OIDTime: 1183, OIDJSON: 199, OIDJSONB: 3807}
 
 // ArrayOID is PostgreSQL's type of arrays of another; 0 when there is none.
 func ArrayOID(element uint32) uint32 { return oidsOfArrays[element] }
+
+// ResultArrayOID is ArrayOID for a result column. Released clients receive arrays of documents and of times as jsonb,
+// so it is 0 for those.
+func ResultArrayOID(element uint32) uint32 {
+	if element == OIDJSON || element == OIDJSONB || element == OIDTime {
+		return 0
+	}
+	return ArrayOID(element)
+}
 
 // ElementOID is the type of an array's elements; 0 when the type is no array.
 func ElementOID(array uint32) uint32 {

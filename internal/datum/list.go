@@ -37,6 +37,14 @@ func List(elements ...Datum) Datum {
 	return b.List()
 }
 
+// ConcatLists makes a list of the elements of a followed by those of b.
+func ConcatLists(a, b Datum) Datum { return Datum{kind: KindList, i: a.i + b.i, s: a.s + b.s} }
+
+// RepeatList makes a list of n copies of an element.
+func RepeatList(element Datum, n int) Datum {
+	return Datum{kind: KindList, i: int64(n), s: strings.Repeat(List(element).s, n)}
+}
+
 // Len is the number of elements of a list.
 func (d Datum) Len() int { return int(d.i) }
 

@@ -2,17 +2,24 @@ package jsonb
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
 // Get is doc -> key: a member of an object as it is written; ok is false when there is none.
-func Get(doc, key string) (raw string, ok bool, err error) { return member(doc, key) }
+func Get(doc, key string) (raw string, ok bool, err error) {
+	t, err := Check(doc)
+	t = t.Member(key)
+	return string(t), t != "", err
+}
 
 // At is doc -> i: an element of an array as it is written, from the end when i is negative.
-func At(doc string, i int64) (raw string, ok bool, err error) { return element(doc, i) }
+func At(doc string, i int64) (raw string, ok bool, err error) {
+	t, err := Check(doc)
+	t = t.Element(i)
+	return string(t), t != "", err
+}
 
 // Container is what an integer selects from in a document of the type jsonb: a scalar counts as an array of one.
 func Container(doc string) string {
@@ -24,26 +31,11 @@ func Container(doc string) string {
 
 // Path is doc #> path: it goes from one level to the next.
 func Path(doc string, path []string) (raw string, ok bool, err error) {
-	raw = strings.Trim(doc, " \t\r\n")
-	if len(path) == 0 {
-		_, err = Parse(doc)
-		return raw, err == nil, err
-	}
+	t, err := Check(doc)
 	for _, step := range path {
-		if strings.HasPrefix(raw, "[") {
-			i, bad := strconv.ParseInt(strings.TrimSpace(step), 10, 32)
-			if bad != nil {
-				return "", false, nil
-			}
-			raw, ok, err = element(raw, i)
-		} else {
-			raw, ok, err = member(raw, step)
-		}
-		if err != nil || !ok {
-			return "", false, err
-		}
+		t = t.Child(step)
 	}
-	return raw, true, nil
+	return string(t), t != "", err
 }
 
 // AsText is what ->> makes of a value: strings without quotes; ok is false for null.
@@ -59,27 +51,8 @@ func AsText(raw string) (text string, ok bool) {
 
 // Has is doc ? key: is there such a member, or such a string in an array?
 func Has(doc, key string) (bool, error) {
-	p := &parser{s: doc}
-	found := false
-	one := func() error {
-		raw, err := p.skip()
-		found = found || err == nil && raw[0] == '"' && unquote(raw) == key
-		return err
-	}
-	var err error
-	switch p.next() {
-	case '{':
-		_, found, err = member(doc, key)
-		return found, err
-	case '[':
-		err = p.elements(one)
-	default:
-		err = one()
-	}
-	if err == nil {
-		err = p.end()
-	}
-	return found, err
+	t, err := Check(doc)
+	return t.Has(key), err
 }
 
 // equal compares as jsonb does.
@@ -107,33 +80,48 @@ func (v *Value) equal(o *Value) bool {
 
 // Contains is v @> part.
 func (v *Value) Contains(part *Value) bool {
-	if v.Kind == Array && part.Kind < Array { // an exception of PostgreSQL's, at the top only
-		return slices.ContainsFunc(v.Items, func(item Value) bool { return item.equal(part) })
-	}
-	return v.contains(part)
+	found, _ := v.ContainsUntil(part, func() error { return nil })
+	return found
 }
 
-func (v *Value) contains(part *Value) bool {
-	switch {
-	case v.Kind != part.Kind:
-		return false
-	case v.Kind < Array:
-		return v.equal(part)
-	case v.Kind == Object:
-		for i := range part.Items {
-			if at := v.find(part.Keys[i]); at < 0 || !v.Items[at].contains(&part.Items[i]) {
-				return false
-			}
-		}
-		return true
+// ContainsUntil is Contains for large documents, whose arrays take quadratic time. It calls stop before each comparison
+// and ends with its error.
+func (v *Value) ContainsUntil(part *Value, stop func() error) (bool, error) {
+	if v.Kind == Array && part.Kind < Array { // an exception of PostgreSQL's, at the top only
+		return v.anyContains(part, stop)
+	}
+	return v.contains(part, stop)
+}
+
+func (v *Value) contains(part *Value, stop func() error) (found bool, err error) {
+	if err := stop(); err != nil || v.Kind != part.Kind {
+		return false, err
+	}
+	if v.Kind < Array {
+		return v.equal(part), nil
 	}
 	for i := range part.Items {
-		want := &part.Items[i]
-		if !slices.ContainsFunc(v.Items, func(item Value) bool { return item.contains(want) }) {
-			return false
+		if v.Kind == Array {
+			found, err = v.anyContains(&part.Items[i], stop)
+		} else if at := v.find(part.Keys[i]); at >= 0 {
+			found, err = v.Items[at].contains(&part.Items[i], stop)
+		} else {
+			found = false
+		}
+		if !found {
+			return false, err
 		}
 	}
-	return true
+	return true, nil
+}
+
+func (v *Value) anyContains(part *Value, stop func() error) (bool, error) {
+	for i := range v.Items {
+		if found, err := v.Items[i].contains(part, stop); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
 }
 
 // Concat is v || o.
@@ -159,10 +147,12 @@ func (v Value) Delete(keys ...string) (Value, error) {
 	if v.Kind < Array {
 		return v, dberr.New(dberr.InvalidArgument, "cannot delete from scalar")
 	}
+	keys = slices.Sorted(slices.Values(keys))
+	listed := func(key string) bool { _, found := slices.BinarySearch(keys, key); return found }
 	out := Value{Kind: v.Kind}
 	for i, item := range v.Items {
 		switch {
-		case v.Kind == Object && slices.Contains(keys, v.Keys[i]), v.Kind == Array && item.Kind == String && slices.Contains(keys, item.Text):
+		case v.Kind == Object && listed(v.Keys[i]), v.Kind == Array && item.Kind == String && listed(item.Text):
 			continue
 		case v.Kind == Object:
 			out.Keys = append(out.Keys, v.Keys[i])

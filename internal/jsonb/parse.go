@@ -204,65 +204,11 @@ func unquote(quoted string) string {
 	return s
 }
 
-// member returns a member of an object as it is written; ok is false when it is not
-// there. Of members with one name the last counts.
-func member(doc, key string) (raw string, ok bool, err error) {
-	p := &parser{s: doc}
-	if p.next() != '{' {
-		_, err = p.skip()
-	} else {
-		err = p.members(func(name string) error {
-			v, err := p.skip()
-			if name == key {
-				raw, ok = v, true
-			}
-			return err
-		})
-	}
-	if err == nil {
-		err = p.end()
-	}
-	return raw, ok, err
-}
-
-func element(doc string, at int64) (raw string, ok bool, err error) {
-	p := &parser{s: doc}
-	if p.next() != '[' {
-		if _, err = p.skip(); err == nil {
-			err = p.end()
-		}
-		return "", false, err
-	}
-	if at < 0 { // from the end: count first
-		n, err := Length(doc)
-		if err != nil {
-			return "", false, err
-		}
-		at += int64(n)
-	}
-	n := int64(0)
-	err = p.elements(func() error {
-		v, err := p.skip()
-		if n == at {
-			raw, ok = v, true
-		}
-		n++
-		return err
-	})
-	if err == nil {
-		err = p.end()
-	}
-	return raw, ok, err
-}
-
 // Length counts the elements of an array; of anything else there are none: -1.
 func Length(doc string) (int, error) {
-	p := &parser{s: doc}
-	if p.next() != '[' {
-		_, err := p.skip()
+	t, err := Check(doc)
+	if t.Kind() != Array {
 		return -1, err
 	}
-	n := 0
-	err := p.elements(func() error { n++; _, err := p.skip(); return err })
-	return n, err
+	return t.Len(), nil
 }

@@ -246,6 +246,9 @@ func (c *Compiler) viaText(e *tree.Expr, arg Func) Func {
 	return strict(arg, func(d datum.Datum) (datum.Datum, error) {
 		text := d.AsText()
 		if d.Kind() != datum.KindText {
+			if err := call.Reserve(types.FormatBytes(d)); err != nil {
+				return datum.Null, err
+			}
 			text = string(from.Format(nil, d))
 		}
 		if err := call.Reserve(len(text)); err != nil {

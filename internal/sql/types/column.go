@@ -52,7 +52,7 @@ func (t Type) valueType() catalog.Type {
 	case catalog.Embedding:
 		out.Dimension = uint16(t.Length)
 	case catalog.Timestamp:
-		if t.Is(TimestampTZ) {
+		if t.ID == "timestamptz" { // naming TimestampTZ would make its definition depend on itself
 			out.Kind = catalog.DateTime
 		}
 	case 0:
@@ -74,7 +74,7 @@ func (t Type) ResultColumn(name string) catalog.Column {
 	case t.Is(Text) && t.Padded:
 		c.Modifier = catalog.Modifier{Length: t.Length, Padded: true}
 	case t.IsArray():
-		c.PostgresOID = catalog.ArrayOID(t.Elem.Definition().OID)
+		c.PostgresOID = resultArrayOID(t)
 	case def.Column == 0 && !t.Is(Unknown):
 		c.PostgresOID = def.OID
 	}
@@ -92,6 +92,8 @@ func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
 	switch {
 	case d.IsNull():
 		return d, nil
+	case t.IsArray():
+		return datum.Text(string(t.AppendResultJSON(nil, d))), nil
 	case d.Kind() == datum.KindList:
 		return datum.Text(string(t.AppendJSON(nil, d))), nil
 	case d.Kind() == datum.KindDecimal:

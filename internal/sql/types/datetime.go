@@ -17,9 +17,11 @@ var (
 	Timestamp = define(Definition{
 		ID: "timestamp", Name: "timestamp without time zone", OID: catalog.OIDTimestamp, Category: CategoryDateTime,
 		Kind: datum.KindTimestamp, Column: catalog.Timestamp,
+		AppendJSON: appendTimestampJSON,
 	})
 	TimestampTZ = define(Definition{
 		ID: "timestamptz", Name: "timestamp with time zone", Spellings: []string{"datetime"}, OID: catalog.OIDTimestampTZ,
 		Category: CategoryDateTime, Preferred: true, Kind: datum.KindTimestamp, Column: catalog.Timestamp,
+		AppendJSON: appendTimestampJSON,
 	})
 )

@@ -1,6 +1,8 @@
 package types
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -24,12 +26,37 @@ func document(id ID, oid uint32) Type {
 			}
 			return datum.ParseText(column, text)
 		},
-		AppendJSON: func(dst []byte, _ Type, d datum.Datum) []byte { return append(dst, d.AsText()...) },
+		AppendJSON: func(dst []byte, _ Type, d datum.Datum) []byte {
+			return append(dst, jsonb.Trusted(d.AsText())...)
+		},
 		Compare: func(Type) func(a, b datum.Datum) int {
-			return func(a, b datum.Datum) int { return strings.Compare(documentKey(a), documentKey(b)) }
+			return compareDocuments
 		},
 		AppendKey: func(dst []byte, _ Type, d datum.Datum) []byte { return datum.Append(dst, datum.Text(documentKey(d))) },
 	})
+}
+
+// IsDocument reports whether t is json or jsonb.
+func (t Type) IsDocument() bool { return t.ID == "json" || t.ID == "jsonb" }
+
+func compareDocuments(a, b datum.Datum) int {
+	if a.AsText() == b.AsText() {
+		return 0
+	}
+	return strings.Compare(documentKey(a), documentKey(b))
+}
+
+// appendTimestampJSON writes the form of ISO 8601: a T before the time, and an offset with minutes.
+func appendTimestampJSON(dst []byte, t Type, d datum.Datum) []byte {
+	from := len(dst)
+	dst = t.Format(append(dst, '"'), d)
+	if space := bytes.IndexByte(dst[from:], ' '); space >= 0 {
+		dst[from+space] = 'T'
+	}
+	if offset := bytes.IndexByte(dst[from:], '+'); offset >= 0 {
+		dst = slices.Insert(dst, from+offset+len("+00"), ':', '0', '0')
+	}
+	return append(dst, '"')
 }
 
 // documentKey orders documents as jsonb does. A stored document that jsonb cannot hold is ordered by its text.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/jsonb"
 )
 
 // Arrays and records hold their values as datum.KindList. Results carry both as JSON.
@@ -23,10 +22,12 @@ func init() {
 	define(Definition{
 		ID: arrayID, Name: "array", Category: CategoryArray, Kind: datum.KindList, Column: catalog.JSON,
 		Compare: listComparator, AppendKey: appendListKey, AppendJSON: appendListJSON,
+		Parse: parseArray, Format: formatArray, Fit: fitList,
 	})
 	define(Definition{
 		ID: recordID, Name: "record", OID: 2249, Category: CategoryPseudo, Kind: datum.KindList, Column: catalog.JSON,
 		Compare: listComparator, AppendKey: appendListKey, AppendJSON: appendListJSON,
+		Parse: parseRecord, Format: formatRecord, Fit: fitList,
 	})
 	delete(spellings, string(arrayID))
 }
@@ -39,6 +40,14 @@ func RecordOf(fields ...Field) Type { return Type{ID: recordID, Fields: fields} 
 
 // IsArray reports whether t is an array type.
 func (t Type) IsArray() bool { return t.ID == arrayID }
+
+// Base is the type of the innermost elements of an array, and t itself for any other type.
+func (t Type) Base() Type {
+	for t.Elem != nil {
+		t = *t.Elem
+	}
+	return t
+}
 
 // Part is the type of element i of an array, or of field i of a record.
 func (t Type) Part(i int) Type {
@@ -85,20 +94,14 @@ func appendListKey(dst []byte, t Type, d datum.Datum) []byte {
 	return dst
 }
 
-func appendListJSON(dst []byte, t Type, d datum.Datum) []byte {
-	begin, end := byte('{'), byte('}')
-	if t.IsArray() {
-		begin, end = '[', ']'
-	}
-	dst = append(dst, begin)
+func fitList(t Type, d datum.Datum) (datum.Datum, error) {
+	var list datum.ListBuilder
 	for i, part := range d.Elements() {
-		if i > 0 {
-			dst = append(dst, ',')
+		part, err := t.Part(i).Fit(part)
+		if err != nil {
+			return datum.Null, err
 		}
-		if !t.IsArray() {
-			dst = append(jsonb.AppendString(dst, t.Fields[i].Name), ':')
-		}
-		dst = t.Part(i).AppendJSON(dst, part)
+		list.Add(part)
 	}
-	return append(dst, end)
+	return list.List(), nil
 }

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"regexp"
 	"strings"
@@ -29,7 +30,7 @@ func (c *cells) appendOther(dst []byte, row int) ([]byte, error) {
 	case element == 0:
 		return datum.AppendText(dst, value, c.typ), nil
 	}
-	text, err := arrayText(value.AsText(), catalog.IsVector(c.oid) && !c.binary)
+	text, err := arrayText(value.AsText(), element, catalog.IsVector(c.oid) && !c.binary)
 	if err != nil || !c.binary {
 		return append(dst, text...), err
 	}
@@ -44,7 +45,15 @@ func appendBinaryText(dst []byte, text string, oid uint32) ([]byte, error) {
 	if !there {
 		return dst, dberr.New(dberr.Unsupported, "values of the type with OID %d have no binary form here; ask for text", oid)
 	}
-	v, err := t.Codec.DecodeValue(m, oid, pgproto3.TextFormat, []byte(text))
+	var v any
+	var err error
+	if oid == pgtype.ByteaArrayOID { // the only array of several dimensions, which DecodeValue would flatten
+		var array pgtype.Array[[]byte]
+		err = m.Scan(oid, pgproto3.TextFormat, []byte(text), &array)
+		v = array
+	} else {
+		v, err = t.Codec.DecodeValue(m, oid, pgproto3.TextFormat, []byte(text))
+	}
 	if err == nil {
 		dst, err = m.Encode(oid, pgproto3.BinaryFormat, v, dst)
 	}
@@ -55,13 +64,17 @@ func appendBinaryText(dst []byte, text string, oid uint32) ([]byte, error) {
 }
 
 // arrayText writes a JSON array as PostgreSQL writes arrays, {a,"b c",NULL}, or with spaces between the elements of a vector.
-func arrayText(document string, vector bool) (string, error) {
+func arrayText(document string, element uint32, vector bool) (string, error) {
 	var elements []any
 	d := json.NewDecoder(bytes.NewReader([]byte(document)))
 	d.UseNumber()
 	if err := d.Decode(&elements); err != nil {
 		return "", dberr.New(dberr.Internal, "read an array of a result: %w", err)
 	}
+	return joinElements(elements, element, vector), nil
+}
+
+func joinElements(elements []any, element uint32, vector bool) string {
 	parts := make([]string, len(elements))
 	for i, e := range elements {
 		switch v := e.(type) {
@@ -72,13 +85,31 @@ func arrayText(document string, vector bool) (string, error) {
 		case json.Number:
 			parts[i] = v.String()
 		case string:
+			if element == catalog.OIDBytea {
+				v = hexOfEscaped(v)
+			}
 			parts[i] = quoteElement(v)
+		case []any:
+			parts[i] = joinElements(v, element, false)
 		}
 	}
 	if vector {
-		return strings.Join(parts, " "), nil
+		return strings.Join(parts, " ")
 	}
-	return "{" + strings.Join(parts, ",") + "}", nil
+	return "{" + strings.Join(parts, ",") + "}"
+}
+
+// hexOfEscaped converts bytes from their form in the arrays of results, printable ASCII and \xNN, to PostgreSQL's.
+func hexOfEscaped(s string) string {
+	out := []byte(`\x`)
+	for s != "" {
+		if len(s) >= 4 && s[0] == '\\' {
+			out, s = append(out, strings.ToLower(s[2:4])...), s[4:]
+		} else {
+			out, s = hex.AppendEncode(out, []byte{s[0]}), s[1:]
+		}
+	}
+	return string(out)
 }
 
 // arrayParam is a parameter that a text casts to an array.

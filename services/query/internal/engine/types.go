@@ -151,7 +151,7 @@ func otherOID(lt duckdb.LogicalType) uint32 {
 		return catalog.ArrayOID(catalog.OIDTimestampTZ)
 	}
 	if t, cast := resultType(child); !strings.Contains(cast, "to_json") {
-		return catalog.ArrayOID(t.OID())
+		return catalog.ResultArrayOID(t.OID())
 	}
 	return 0
 }
