@@ -96,21 +96,21 @@ func floatToNumeric(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 
 // booleanCasts convert between boolean and a number. PostgreSQL has them for integer only.
 func booleanCasts(number types.Type) []builtin.Cast {
-	zero, one := datum.Int(0), datum.Int(1)
+	no, yes := datum.Int(0), datum.Int(1)
 	from := builtin.Cast{From: types.Bool, To: number, Context: builtin.Explicit}
 	if number.Is(types.Numeric) {
-		zero, one, from.ResultOf = zero.ToDecimal(), one.ToDecimal(), defaultNumeric
+		no, yes, from.ResultOf = no.ToDecimal(), yes.ToDecimal(), defaultNumeric
 	} else {
 		from.Engine = "CAST($1 AS " + engineNames[number.ID] + ")"
 	}
 	if number.IsFloat() {
-		zero, one = datum.Float(0), datum.Float(1)
+		no, yes = datum.Float(0), datum.Float(1)
 	}
 	from.Eval = func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 		if args[0].AsBool() {
-			return one, nil
+			return yes, nil
 		}
-		return zero, nil
+		return no, nil
 	}
 	return []builtin.Cast{from, {
 		From: number, To: types.Bool, Context: builtin.Explicit, Engine: "($1 <> 0)",
