@@ -2,12 +2,12 @@ package predicate
 
 import (
 	"math"
-	"math/big"
-	"math/bits"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/mathfn"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
 var arithmeticBuilders = map[string]builder{
@@ -109,66 +109,21 @@ func overflow(t catalog.Type) error {
 
 func intArithmetic(op byte, a, b *node) *node {
 	t := wider(a.typ, b.typ)
-	least, most := datum.IntBounds(t.Kind)
 	return strict2(t, a, b, func(x, y datum.Datum) (datum.Datum, error) {
-		v, err := intOperation(op, x.AsInt(), y.AsInt(), t)
-		if err == nil && (v < least || v > most) {
-			err = overflow(t)
-		}
-		if err != nil {
-			return datum.Null, err
-		}
-		return datum.Int(v), nil
+		return mathfn.Operator(op).Integers(x.AsInt(), y.AsInt(), t.Kind)
 	})
 }
 
+// intOperation calculates with the parts of a time, whose type t is named when they overflow.
 func intOperation(op byte, x, y int64, t catalog.Type) (int64, error) {
-	switch op {
-	case '+':
-		sum := x + y
-		if (sum > x) != (y > 0) && y != 0 {
-			return 0, overflow(t)
-		}
-		return sum, nil
-	case '-':
-		diff := x - y
-		if (diff < x) != (y > 0) && y != 0 {
-			return 0, overflow(t)
-		}
-		return diff, nil
-	case '*':
-		return multiply(x, y, t)
+	d, err := mathfn.Operator(op).Integers(x, y, catalog.BigInt)
+	if err != nil && y != 0 {
+		err = overflow(t)
 	}
-	if y == 0 {
-		return 0, datum.DivisionByZero()
-	}
-	if y == -1 { // the one division that overflows
-		if op == '%' {
-			return 0, nil
-		}
-		return intOperation('-', 0, x, t)
-	}
-	if op == '/' {
-		return x / y, nil
-	}
-	return x % y, nil
+	return d.AsInt(), err
 }
 
-func multiply(x, y int64, t catalog.Type) (int64, error) {
-	hi, lo := bits.Mul64(uint64(x), uint64(y))
-	// signed high word of the 128-bit product
-	high := int64(hi)
-	if x < 0 {
-		high -= y
-	}
-	if y < 0 {
-		high -= x
-	}
-	if high != int64(lo)>>63 {
-		return 0, overflow(t)
-	}
-	return int64(lo), nil
-}
+func multiply(x, y int64, t catalog.Type) (int64, error) { return intOperation('*', x, y, t) }
 
 func floatArithmetic(op byte, a, b *node) *node {
 	t := doubleType
@@ -176,37 +131,8 @@ func floatArithmetic(op byte, a, b *node) *node {
 		t = a.typ
 	}
 	return strict2(t, a, b, func(x, y datum.Datum) (datum.Datum, error) {
-		u, v := x.ToFloat(), y.ToFloat()
-		r, err := floatOperation(op, u, v)
-		if err != nil {
-			return datum.Null, err
-		}
-		if t.Kind == catalog.Float {
-			r = float64(float32(r))
-		}
-		if math.IsInf(r, 0) && !math.IsInf(u, 0) && !math.IsInf(v, 0) {
-			return datum.Null, overflow(t)
-		}
-		return datum.Float(r), nil
+		return mathfn.Operator(op).Floats(x.ToFloat(), y.ToFloat(), t.Kind == catalog.Float)
 	})
-}
-
-func floatOperation(op byte, x, y float64) (float64, error) {
-	switch op {
-	case '+':
-		return x + y, nil
-	case '-':
-		return x - y, nil
-	case '*':
-		return x * y, nil
-	}
-	if y == 0 && !math.IsNaN(x) {
-		return 0, datum.DivisionByZero()
-	}
-	if op == '/' {
-		return x / y, nil
-	}
-	return math.Mod(x, y), nil
 }
 
 func decimalArithmetic(op byte, a, b *node) *node {
@@ -218,46 +144,17 @@ func decimalArithmetic(op byte, a, b *node) *node {
 		scale = catalog.NumericScale
 	}
 	return strict2(decimalType(scale), a, b, func(x, y datum.Datum) (datum.Datum, error) {
-		switch op {
-		case '*':
-			return datum.Product(x, y, scale)
-		case '/':
-			return datum.Quotient(x, y)
+		if op == '*' {
+			return mathfn.Operator(op).Decimals(x, y, scale)
 		}
-		return decimalOperation(op, x.ToDecimal(), y.ToDecimal(), scale)
+		// The result has at least the digits of its type. A CASE may give more digits than its type says.
+		d, err := mathfn.Operator(op).Decimals(x, y, types.PrecisionMax)
+		if err != nil {
+			return datum.Null, err
+		}
+		return datum.Sum(d, datum.Decimal(0, 0, scale))
 	})
 }
-
-func decimalOperation(op byte, x, y datum.Datum, scale uint8) (datum.Datum, error) {
-	_, _, xs := x.AsDecimal()
-	_, _, ys := y.AsDecimal()
-	p, q := x.DecimalBig(), y.DecimalBig()
-	scale = max(scale, xs, ys) // a CASE may give more digits than its type says
-	p.Mul(p, tenTo(int(scale-xs)))
-	q.Mul(q, tenTo(int(scale-ys)))
-	switch {
-	case op == '+':
-		p.Add(p, q)
-	case op == '-':
-		p.Sub(p, q)
-	case q.Sign() == 0:
-		return datum.Null, datum.DivisionByZero()
-	default:
-		p.Rem(p, q)
-	}
-	return datum.Sized(p, scale)
-}
-
-// roundedQuotient rounds half away from zero.
-func roundedQuotient(p, q *big.Int) *big.Int {
-	v, rest := new(big.Int).QuoRem(p, q, new(big.Int))
-	if rest.Lsh(rest, 1).CmpAbs(q) >= 0 {
-		v.Add(v, big.NewInt(int64(p.Sign()*q.Sign())))
-	}
-	return v
-}
-
-func tenTo(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
 
 // buildRounding makes ABS, ROUND, FLOOR and CEIL. ROUND takes halves away from zero, those of floats to the even number.
 func buildRounding(name string, args []*node) (*node, error) {
@@ -269,12 +166,8 @@ func buildRounding(name string, args []*node) (*node, error) {
 	case isInteger(a.typ) && name != "abs": // as in PostgreSQL, which has these functions for DOUBLE and DECIMAL
 		return widen(a, doubleType), nil
 	case isInteger(a.typ):
-		least, _ := datum.IntBounds(a.typ.Kind)
 		return strict1(a.typ, a, func(x datum.Datum) (datum.Datum, error) {
-			if x.AsInt() == least {
-				return datum.Null, overflow(a.typ)
-			}
-			return datum.Int(max(x.AsInt(), -x.AsInt())), nil
+			return mathfn.Operator('*').Integers(x.AsInt(), int64(datum.Sign(x)), a.typ.Kind)
 		}), nil
 	case isFloat(a.typ):
 		f := map[string]func(float64) float64{"abs": math.Abs, "round": math.RoundToEven, "floor": math.Floor, "ceil": math.Ceil}[name]
@@ -290,30 +183,14 @@ func buildRounding(name string, args []*node) (*node, error) {
 }
 
 func roundDecimal(name string, a *node) *node {
-	t := decimalType(0)
 	if name == "abs" {
-		t = a.typ
+		return strict1(a.typ, a, func(x datum.Datum) (datum.Datum, error) {
+			if datum.Sign(x) < 0 {
+				return datum.Negated(x), nil
+			}
+			return x, nil
+		})
 	}
-	return strict1(t, a, func(x datum.Datum) (datum.Datum, error) {
-		_, _, scale := x.AsDecimal()
-		v, unit := x.DecimalBig(), tenTo(int(scale))
-		switch name {
-		case "abs":
-			v.Abs(v)
-		case "round":
-			v, scale = roundedQuotient(v, unit), 0
-		case "floor":
-			v, scale = floorQuotient(v, unit), 0
-		default:
-			v, scale = v.Neg(floorQuotient(v.Neg(v), unit)), 0
-		}
-		d, ok := datum.FitDecimal(v, int(scale))
-		if !ok {
-			return datum.Null, overflow(t)
-		}
-		return d, nil
-	})
+	r := map[string]datum.Rounding{"round": datum.HalfAwayFromZero, "floor": datum.Floor, "ceil": datum.Ceiling}[name]
+	return strict1(decimalType(0), a, func(x datum.Datum) (datum.Datum, error) { return datum.RoundTo(x, 0, r) })
 }
-
-// floorQuotient rounds towards minus infinity; q is positive, for which Div does just that.
-func floorQuotient(p, q *big.Int) *big.Int { return new(big.Int).Div(p, q) }

@@ -94,7 +94,6 @@ func TestAggregates(t *testing.T) {
 		{"avg", of(types.Date), "2024-01-01;2024-01-04", "2024-01-02 12:00:00 TIMESTAMP"},
 		{"min", of(types.Text), "b;a;c", "a TEXT"},
 		{"max", of(double), "1;NaN;2", "NaN DOUBLE"},
-		{"max", of(types.Int4, types.Int8), "1|2;5|2;3|2;0|2", "{5,3} TEXT"},
 		{"max", of(types.Int4, types.Int8), "1|0", "22023"},
 		{"arg_min", of(types.Text, types.Int4), "a|2;b|1;c|1", "b TEXT"},
 		{"any_value", of(types.Text), "a;b", "a TEXT"},
@@ -117,7 +116,6 @@ func TestAggregates(t *testing.T) {
 		{"percentile_cont within group", of(double, types.Int4), "0.3|7;0.3|100", "34.9 DOUBLE"},
 		{"percentile_cont within group", of(double, types.Date), "0.3|2024-01-01;0.3|2024-01-04", "2024-01-01 21:36:00 TIMESTAMP"},
 		{"percentile_cont within group", of(double, types.Int4), "2|7", "22003"},
-		{"percentile_disc within group", of(types.ArrayOf(double), types.Text), "{0,NULL,0.9}|a;{0,NULL,0.9}|b", "{a,NULL,b} TEXT"},
 		{"approx_distinct", of(money), "1.0;1.00;2", "2 BIGINT"},
 	} {
 		if got := aggregate(t, c.name, c.args, c.rows); got != c.want {

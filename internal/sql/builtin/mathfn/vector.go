@@ -17,7 +17,6 @@ func init() {
 	builtin.Register(
 		builtin.Function{Name: "cosine_similarity", Args: pair, Result: types.Float4, Eval: cosineSimilarity},
 		builtin.Function{Name: "cosine_distance", Args: pair, Result: types.Float4, Eval: cosineDistance},
-		builtin.Function{Name: "subscript", Args: builtin.Args(types.Vector, types.Int8), Result: types.Float4, Eval: vectorElement},
 	)
 	reals := types.ArrayOf(types.Float4)
 	builtin.RegisterCasts(
@@ -65,14 +64,6 @@ func cosineDistance(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 		return datum.Float(1), err
 	}
 	return datum.Float(float64(1 - similarity)), err
-}
-
-// vectorElement counts from 1, as subscripts of arrays do.
-func vectorElement(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-	if i := args[1].AsInt(); i >= 1 && i <= int64(args[0].Size()/4) {
-		return datum.Float(float64(element(args[0].AsText(), int(i-1)))), nil
-	}
-	return datum.Null, nil
 }
 
 func arrayToVector(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
