@@ -72,6 +72,9 @@ func TextOrNull(v string) Datum {
 // Bytes makes a BYTES; it copies v.
 func Bytes(v []byte) Datum { return Datum{kind: KindBytes, s: string(v)} }
 
+// BytesOf makes a BYTES that shares the memory of v.
+func BytesOf(v string) Datum { return Datum{kind: KindBytes, s: v} }
+
 // Timestamp makes a TIMESTAMP or DATETIME from microseconds since the Unix epoch.
 func Timestamp(us int64) Datum { return Datum{kind: KindTimestamp, i: us} }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/mathfn"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/timefn"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
@@ -55,7 +56,7 @@ func buildArithmetic(name string, args []*node) (*node, error) {
 
 func buildUnary(name string, a *node) (*node, error) {
 	if a.typ.Kind == intervalKind && name == "-" {
-		return intervalTimes(a, constant(datum.Int(-1), intType)), nil
+		return signed(name, intervalType, constant(datum.Interval(0, 0, 0), intervalType), a, timefn.AddIntervals), nil
 	}
 	if a.typ.Kind == unknownKind {
 		var err error

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/sql/like"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
@@ -174,12 +175,12 @@ func prefixTerm(args []*exprv1.Expr, t *catalog.Table) []Term {
 		}
 		parts[i] = p.root.value.AsText()
 	}
-	pattern, err := compileLike(parts[0], parts[1], false)
+	pattern, err := like.Compile(parts[0], parts[1], false)
 	if err != nil {
 		return nil
 	}
-	prefix, exact := pattern.literalPrefix()
-	if pattern.start && pattern.end && len(pattern.pieces) <= 1 && (len(pattern.pieces) == 0 || pattern.pieces[0].any == nil) {
+	prefix, exact := pattern.LiteralPrefix()
+	if pattern.IsLiteral() {
 		return []Term{{Column: col.ID, Op: OpIn, Values: []datum.Datum{datum.Text(prefix)}, Exact: true}}
 	}
 	if prefix == "" {

@@ -103,7 +103,7 @@ func TestCompileRefuses(t *testing.T) {
 		"types":           {Call("=", Column(1), Column(3)), dberr.InvalidArgument},
 		"no condition":    {Call("and", Column(3)), dberr.InvalidArgument},
 		"cast to nothing": {Call("cast", Column(3), Literal(datum.Text("nope"))), dberr.InvalidSQL},
-		"long pattern": {Call("like", Column(1), Literal(datum.Text(strings.Repeat("_", likeUnderscoreMax+1)))),
+		"long pattern": {Call("like", Column(1), Literal(datum.Text(strings.Repeat("_", 1025)))),
 			dberr.LimitExceeded},
 	} {
 		if _, err := CompileFilter(c.e, table); dberr.CodeOf(err) != c.want {
@@ -180,56 +180,6 @@ func TestAndJoins(t *testing.T) {
 	}
 	if got := Conjuncts(And(And(a, b), nil, c)); len(got) != 3 || got[0] != a || got[2] != c {
 		t.Errorf("%v", got)
-	}
-}
-
-// matchSlowly is LIKE by definition: try everything.
-func matchSlowly(text, pattern []rune) bool {
-	switch {
-	case len(pattern) == 0:
-		return len(text) == 0
-	case pattern[0] == '%':
-		for i := range len(text) + 1 {
-			if matchSlowly(text[i:], pattern[1:]) {
-				return true
-			}
-		}
-		return false
-	case pattern[0] == '\\' && len(pattern) > 1:
-		return len(text) > 0 && text[0] == pattern[1] && matchSlowly(text[1:], pattern[2:])
-	}
-	return len(text) > 0 && (pattern[0] == '_' || pattern[0] == text[0]) && matchSlowly(text[1:], pattern[1:])
-}
-
-func TestLikeAgreesWithItsDefinition(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	pick := func(alphabet []rune, n int) []rune {
-		out := make([]rune, random.IntN(n))
-		for i := range out {
-			out[i] = alphabet[random.IntN(len(alphabet))]
-		}
-		return out
-	}
-	matches := 0
-	for range 200_000 {
-		text, pattern := pick([]rune("abé%"), 9), pick([]rune(`abé%%_\`), 8)
-		p, err := compileLike(string(pattern), `\`, false)
-		if err != nil {
-			continue
-		}
-		got, want := p.match(string(text)), matchSlowly(text, pattern)
-		if got != want {
-			t.Fatalf("%q LIKE %q: got %v", string(text), string(pattern), got)
-		}
-		if want {
-			matches++
-		}
-		if prefix, _ := p.literalPrefix(); want && !strings.HasPrefix(string(text), prefix) {
-			t.Fatalf("%q LIKE %q matches outside the prefix %q", string(text), string(pattern), prefix)
-		}
-	}
-	if matches < 1000 {
-		t.Fatalf("only %d matches: the test shows nothing", matches)
 	}
 }
 
@@ -326,22 +276,4 @@ func containsPoint(points []datum.Datum, d datum.Datum) bool {
 		}
 	}
 	return false
-}
-
-func FuzzLike(f *testing.F) {
-	f.Add("abc", "a%c", `\`)
-	f.Add("größe", "%ö_", "!")
-	f.Add("\xff", "_\xff%", "")
-	f.Fuzz(func(t *testing.T, text, pattern, escape string) {
-		for _, fold := range []bool{false, true} {
-			p, err := compileLike(pattern, escape, fold)
-			if err != nil {
-				if c := dberr.CodeOf(err); c != dberr.InvalidArgument && c != dberr.LimitExceeded {
-					t.Fatalf("%v", err)
-				}
-				continue
-			}
-			p.match(text)
-		}
-	})
 }

@@ -4,11 +4,11 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/textfn"
 )
 
 // resultTextMax bounds the text that one expression may build from a row: replace() can multiply.
@@ -25,26 +25,24 @@ var textBuilders = map[string]builder{
 	"append":    {least: 2, most: 2, build: buildConcat}, // an empty cell may be NULL
 	"lower":     textFunction(textType, "t", func(a []datum.Datum) (datum.Datum, error) { return datum.Text(strings.ToLower(a[0].AsText())), nil }),
 	"upper":     textFunction(textType, "t", func(a []datum.Datum) (datum.Datum, error) { return datum.Text(strings.ToUpper(a[0].AsText())), nil }),
-	"length":    textFunction(intType, "t", func(a []datum.Datum) (datum.Datum, error) { return countRunes(a[0].AsText()), nil }),
+	"length":    textFunction(intType, "t", func(a []datum.Datum) (datum.Datum, error) { return datum.Int(textfn.Length(a[0].AsText())), nil }),
 	"replace":   textFunction(textType, "ttt", replace),
 	"starts_with": textFunction(boolType, "tt", func(a []datum.Datum) (datum.Datum, error) {
 		return datum.Bool(strings.HasPrefix(a[0].AsText(), a[1].AsText())), nil
 	}),
 	"strpos": textFunction(intType, "tt", func(a []datum.Datum) (datum.Datum, error) {
-		at := strings.Index(a[0].AsText(), a[1].AsText())
-		if at < 0 {
-			return datum.Int(0), nil
-		}
-		return datum.Int(countRunes(a[0].AsText()[:at]).AsInt() + 1), nil
+		return datum.Int(textfn.Position(a[0].AsText(), a[1].AsText())), nil
 	}),
-	"left":  textFunction(textType, "ti", left),
-	"right": textFunction(textType, "ti", right),
-	"substring": textFunction(textType, "ti|i", func(a []datum.Datum) (datum.Datum, error) {
-		return substring(a)
+	"left": textFunction(textType, "ti", func(a []datum.Datum) (datum.Datum, error) {
+		return datum.Text(textfn.Left(a[0].AsText(), a[1].AsInt())), nil
 	}),
-	"trim":  textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.Trim), nil }),
-	"ltrim": textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.TrimLeft), nil }),
-	"rtrim": textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.TrimRight), nil }),
+	"right": textFunction(textType, "ti", func(a []datum.Datum) (datum.Datum, error) {
+		return datum.Text(textfn.Right(a[0].AsText(), a[1].AsInt())), nil
+	}),
+	"substring": textFunction(textType, "ti|i", substring),
+	"trim":      textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.Trim), nil }),
+	"ltrim":     textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.TrimLeft), nil }),
+	"rtrim":     textFunction(textType, "t|t", func(a []datum.Datum) (datum.Datum, error) { return trim(a, strings.TrimRight), nil }),
 }
 
 // textFunction makes a builder for a function that is NULL when an argument is. The signature has one
@@ -111,76 +109,26 @@ func argument(name string, kind byte, n *node) (*node, error) {
 	return n, nil
 }
 
-func countRunes(s string) datum.Datum { return datum.Int(int64(utf8.RuneCountInString(s))) }
-
 func replace(a []datum.Datum) (datum.Datum, error) {
-	s, from, to := a[0].AsText(), a[1].AsText(), a[2].AsText()
-	if from == "" {
-		return a[0], nil
+	s, err := textfn.Replace(a[0].AsText(), a[1].AsText(), a[2].AsText(), func(bytes int) error {
+		if bytes > resultTextMax {
+			return tooLong()
+		}
+		return nil
+	})
+	return datum.Text(s), err
+}
+
+func substring(a []datum.Datum) (datum.Datum, error) {
+	part, ok := textfn.Substring(a)
+	if !ok {
+		return datum.Null, dberr.New(dberr.InvalidArgument, "negative substring length not allowed")
 	}
-	if grown := strings.Count(s, from) * (len(to) - len(from)); len(s)+grown > resultTextMax {
-		return datum.Null, tooLong()
-	}
-	return datum.Text(strings.ReplaceAll(s, from, to)), nil
+	return datum.Text(part), nil
 }
 
 func tooLong() error {
 	return dberr.New(dberr.LimitExceeded, "text built by an expression is longer than %d bytes", resultTextMax)
-}
-
-// byteOffset is where the n-th character of s begins; len(s) past the end.
-func byteOffset(s string, n int64) int {
-	if n >= int64(len(s)) {
-		return len(s)
-	}
-	at := 0
-	for ; n > 0 && at < len(s); n-- {
-		_, size := utf8.DecodeRuneInString(s[at:])
-		at += size
-	}
-	return at
-}
-
-// left returns the first n characters; a negative n leaves off the last -n.
-func left(a []datum.Datum) (datum.Datum, error) {
-	s, n := a[0].AsText(), a[1].AsInt()
-	if n < 0 {
-		n = max(0, countRunes(s).AsInt()+n)
-	}
-	return datum.Text(s[:byteOffset(s, n)]), nil
-}
-
-// right returns the last n characters; a negative n leaves off the first -n.
-func right(a []datum.Datum) (datum.Datum, error) {
-	s, n := a[0].AsText(), a[1].AsInt()
-	skip := countRunes(s).AsInt() - n
-	if n < 0 {
-		skip = -max(n, -int64(len(s)))
-	}
-	return datum.Text(s[byteOffset(s, max(0, skip)):]), nil
-}
-
-// substring counts characters from 1; a start before the text uses up length.
-func substring(a []datum.Datum) (datum.Datum, error) {
-	s, start := a[0].AsText(), a[1].AsInt()
-	end := int64(len(s)) + 1
-	if len(a) == 3 {
-		n := a[2].AsInt()
-		if n < 0 {
-			return datum.Null, dberr.New(dberr.InvalidArgument, "negative substring length not allowed")
-		}
-		if start <= end && n < end { // else the end lies past the text anyway
-			end = min(end, start+n)
-		} else if start < 0 {
-			end = max(min(end, start+n), 0)
-		}
-	}
-	from := byteOffset(s, max(start, 1)-1)
-	to := byteOffset(s, max(end, 1)-1)
-	if to <= from {
-		return datum.Text(""), nil
-	}
-	return datum.Text(s[from:to]), nil
 }
 
 func trim(a []datum.Datum, cut func(s, cutset string) string) datum.Datum {

@@ -41,6 +41,9 @@ type Function struct {
 	Defaults []datum.Datum
 	// Variadic repeats the last of Args zero or more times.
 	Variadic bool
+	// Fallback lets a call that matches no signature convert an argument as an explicit cast would. Released versions
+	// accept such calls, as lpad(7, 3, '0'), although PostgreSQL does not.
+	Fallback func(from, to types.Type) bool
 	// Result is the result type. A record with fields gives a set-returning function its columns in FROM.
 	Result types.Type
 	// ResultOf replaces Result when the type depends on the arguments' modifiers or on constants, as the precision of

@@ -1,27 +1,71 @@
 package types
 
 import (
+	"math"
+	"strings"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+)
+
+// The values of 'infinity'. Those of '-infinity' are their negatives.
+const (
+	InfiniteTimestamp = math.MaxInt64
+	InfiniteDate      = math.MaxInt32
 )
 
 // The date and time types. The session time zone is always UTC, so both timestamp types hold the same values.
 var (
 	Date = define(Definition{
 		ID: "date", Name: "date", OID: catalog.OIDDate, Category: CategoryDateTime, Kind: datum.KindDate, Column: catalog.Date,
+		Parse: parseWithSpecials(catalog.Date, datum.Date, InfiniteDate),
 	})
 	Time = define(Definition{
 		ID: "time", Name: "time without time zone", OID: catalog.OIDTime, Category: CategoryDateTime,
-		Kind: datum.KindTime, Column: catalog.Time,
+		Kind: datum.KindTime, Column: catalog.Time, Modify: modifyFraction, Fit: fitFraction(catalog.Time),
 	})
 	Timestamp = define(Definition{
 		ID: "timestamp", Name: "timestamp without time zone", OID: catalog.OIDTimestamp, Category: CategoryDateTime,
-		Kind: datum.KindTimestamp, Column: catalog.Timestamp,
-		AppendJSON: appendTimestampJSON,
+		Kind: datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
+		Parse: parseWithSpecials(catalog.Timestamp, datum.Timestamp, InfiniteTimestamp), AppendJSON: appendTimestampJSON,
 	})
 	TimestampTZ = define(Definition{
 		ID: "timestamptz", Name: "timestamp with time zone", Spellings: []string{"datetime"}, OID: catalog.OIDTimestampTZ,
-		Category: CategoryDateTime, Preferred: true, Kind: datum.KindTimestamp, Column: catalog.Timestamp,
-		AppendJSON: appendTimestampJSON,
+		Category: CategoryDateTime, Preferred: true,
+		Kind: datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
+		Parse: parseWithSpecials(catalog.Timestamp, datum.Timestamp, InfiniteTimestamp), AppendJSON: appendTimestampJSON,
 	})
 )
+
+// parseWithSpecials also reads the words that stand for a fixed date or timestamp.
+func parseWithSpecials(kind catalog.TypeKind, value func(int64) datum.Datum, infinite int64) func(Type, string) (datum.Datum, error) {
+	specials := map[string]int64{"epoch": 0, "infinity": infinite, "-infinity": -infinite}
+	return func(_ Type, text string) (datum.Datum, error) {
+		d, err := datum.ParseText(catalog.Type{Kind: kind}, text)
+		if err != nil {
+			if n, ok := specials[strings.ToLower(strings.TrimSpace(text))]; ok {
+				return value(n), nil
+			}
+		}
+		return d, err
+	}
+}
+
+func modifyFraction(t Type, params []int) (Type, error) {
+	if len(params) > 1 || len(params) == 1 && params[0] < 0 {
+		return t, dberr.New(dberr.InvalidSQL, "the precision of a time or timestamp must be one number that is not negative")
+	}
+	m, err := catalog.ParseModifier(string(t.ID), params)
+	t.Fraction = m.Fraction
+	return t, err
+}
+
+func fitFraction(kind catalog.TypeKind) func(Type, datum.Datum) (datum.Datum, error) {
+	return func(t Type, d datum.Datum) (datum.Datum, error) {
+		if t.Fraction == 0 || d.AsInt() == InfiniteTimestamp || d.AsInt() == -InfiniteTimestamp {
+			return d, nil
+		}
+		return datum.Assign(d, &catalog.Column{Type: catalog.Type{Kind: kind}, Modifier: catalog.Modifier{Fraction: t.Fraction}})
+	}
+}

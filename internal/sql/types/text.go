@@ -14,13 +14,12 @@ var Text = define(Definition{
 	ID: "text", Name: "text", Spellings: []string{"varchar", "bpchar", "string"}, OID: catalog.OIDText,
 	Category: CategoryString, Preferred: true, Kind: datum.KindText, Column: catalog.Text,
 	Modify: func(t Type, params []int) (Type, error) {
-		if len(params) > 1 || len(params) == 1 && params[0] < 1 {
-			return t, dberr.New(dberr.InvalidSQL, "the length of a character type must be one number of at least 1")
+		if len(params) > 1 {
+			return t, dberr.New(dberr.InvalidSQL, "a character type takes one length, not %d", len(params))
 		}
-		if len(params) == 1 {
-			t.Length = uint32(params[0])
-		}
-		return t, nil
+		m, err := catalog.ParseModifier("varchar", params)
+		t.Length = m.Length
+		return t, err
 	},
 	AppendJSON: func(dst []byte, _ Type, d datum.Datum) []byte { return jsonb.AppendString(dst, d.AsText()) },
 	Compare: func(Type) func(a, b datum.Datum) int {

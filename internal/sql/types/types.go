@@ -48,6 +48,8 @@ type Modifier struct {
 	// Exact marks a bigint or a double precision that is a numeric in PostgreSQL, such as extract(hour from x) or the
 	// average of integers. As with a numeric, its quotients have a fraction and halves are rounded away from zero.
 	Exact bool `json:"exact,omitempty"`
+	// Fraction is n+1 for timestamp(n) and time(n) with fewer than six fractional digits, as in catalog.Modifier.
+	Fraction uint8 `json:"fraction,omitempty"`
 	// DateTime marks a timestamptz that was declared as DATETIME, which has its own name and Arrow type.
 	DateTime bool `json:"datetime,omitempty"`
 }

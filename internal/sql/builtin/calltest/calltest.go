@@ -109,6 +109,7 @@ func match(f *builtin.Function, args []types.Type) (element types.Type, ok bool)
 		switch {
 		case declared.Is(types.AnyElement) && (element.ID == "" || element.Is(arg)):
 			element = arg
+		case declared.Is(types.AnyNonArray) && !arg.IsArray():
 		case !declared.Is(types.Any) && !declared.Is(arg):
 			return element, false
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/sql/regex"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/regex"
 )
 
 // Scope is what names and parameters of an expression mean.

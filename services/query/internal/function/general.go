@@ -14,7 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/regex"
+	"github.com/kalamdb/kalamdb-go/internal/sql/regex"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/vector"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/jsonb"
 	"github.com/kalamdb/kalamdb-go/internal/jsonpath"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/regex"
+	"github.com/kalamdb/kalamdb-go/internal/sql/regex"
 )
 
 // The operators @? and @@, which are NULL where the functions would fail.

@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/sql/like"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/vector"
 )
 
@@ -115,9 +116,9 @@ func likeFunction(fold bool) Run {
 	return func(s *Site, in duckdb.DataChunk, rows int, out duckdb.Vector) error {
 		args := newTextColumns(in, rows)
 		result := vector.Values[bool](out, rows)
-		var like *predicate.Like
+		var compiled *like.Pattern
 		var pattern, escape string
-		stop := func() error { return s.poll(0) }
+		stop := func(int) error { return s.poll(0) }
 		for r := range rows {
 			if err := s.poll(r); err != nil {
 				return err
@@ -126,15 +127,15 @@ func likeFunction(fold bool) Run {
 				vector.SetNull(out, r)
 				continue
 			}
-			if p, e := args.at(1, r), args.at(2, r); like == nil || p != pattern || e != escape {
+			if p, e := args.at(1, r), args.at(2, r); compiled == nil || p != pattern || e != escape {
 				var err error
-				if like, err = predicate.CompileLike(p, e, fold); err != nil {
+				if compiled, err = like.Compile(p, e, fold); err != nil {
 					return err
 				}
 				pattern, escape = p, e
 			}
 			var err error
-			if result[r], err = like.Match(args.at(0, r), stop); err != nil {
+			if result[r], err = compiled.Search(args.at(0, r), stop); err != nil {
 				return err
 			}
 		}

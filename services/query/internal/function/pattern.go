@@ -10,8 +10,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/regex"
+	"github.com/kalamdb/kalamdb-go/internal/sql/like"
+	"github.com/kalamdb/kalamdb-go/internal/sql/regex"
 )
 
 // The functions with regular expressions. They are those of PostgreSQL as far as a search that never goes back
@@ -339,9 +339,9 @@ func (a *arguments) fits(text, pattern, operator string) (bool, error) {
 		}
 		return re.MatchString(text), nil
 	}
-	like, err := predicate.CompileLike(pattern, `\`, fold)
+	compiled, err := like.Compile(pattern, `\`, fold)
 	if err != nil {
 		return false, err
 	}
-	return like.Match(text, func() error { return a.poll(0) })
+	return compiled.Search(text, func(int) error { return a.poll(0) })
 }

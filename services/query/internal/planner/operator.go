@@ -7,11 +7,11 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/sql/regex"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/arithmetic"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/enginecall"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/regex"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/scope"
 )
 

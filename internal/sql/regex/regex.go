@@ -1,5 +1,5 @@
-// Package regex reads PostgreSQL's regular expressions, and the patterns of SIMILAR TO, as far as a search that never goes back can do them: without
-// references to groups and without looking ahead.
+// Package regex translates PostgreSQL's regular expressions and the patterns of SIMILAR TO for package regexp, which
+// searches in linear time. Backreferences and lookahead are therefore not supported.
 package regex
 
 import (
@@ -16,8 +16,8 @@ type Expression struct {
 	*regexp.Regexp
 }
 
-// flagsOf are PostgreSQL's letters as Go has them. By default a dot is any character, and ^ and $ are the
-// ends of the text.
+// flagsOf translates PostgreSQL's flags. By default a dot matches any character, and ^ and $ match at the ends of the
+// text.
 func flagsOf(flags string) (string, error) {
 	dotAll, lines, fold, expanded := "s", "", "", false
 	for _, f := range flags {
@@ -50,8 +50,7 @@ func flagsOf(flags string) (string, error) {
 	return "", nil
 }
 
-// escapes are letters behind a backslash that RE2 knows by another name, or for ASCII only; classes are names
-// in [[: :]].
+// escapes and classes are those that RE2 spells differently, or limits to ASCII.
 var (
 	escapes = map[byte]string{'y': `\b`, 'm': `\b`, 'M': `\b`, 'Y': `\B`, 'Z': `\z`}
 	classes = strings.NewReplacer("[:alpha:]", `\p{L}`, "[:alnum:]", `\p{L}\p{N}`, "[:upper:]", `\p{Lu}`, "[:lower:]", `\p{Ll}`)
@@ -104,34 +103,66 @@ func Translate(pattern string) string {
 
 var lazy = regexp.MustCompile(`[*+?}]\?`)
 
+// FirstAlternative, in front of the flags, prefers the first alternative that matches to the longest match. SQL text
+// cannot contain it.
+const FirstAlternative = "\x00"
+
 // Compile reads a pattern with flags.
 func Compile(pattern, flags string) (Expression, error) {
-	prefix, err := flagsOf(flags)
+	source, longest, err := prepare(pattern, flags)
 	if err != nil {
 		return Expression{}, err
 	}
-	re, err := regexp.Compile(prefix + Translate(pattern))
-	if err != nil {
-		return Expression{}, dberr.New(dberr.InvalidSQL, "invalid regular expression: %w", err)
-	}
-	if !lazy.MatchString(pattern) { // PostgreSQL takes the longest of several matches
-		re.Longest()
-	}
-	return Expression{Pattern: strings.Clone(pattern), Flags: strings.Clone(flags), Regexp: re}, nil
+	re, err := compile(source, longest)
+	return Expression{Pattern: strings.Clone(pattern), Flags: strings.Clone(flags), Regexp: re}, err
 }
 
-// Similar is the regular expression of a pattern of SIMILAR TO, which is one with % and _ in the place of .* and a dot, and fits the whole text.
+// prepare translates a pattern with its flags. PostgreSQL takes the longest match unless a quantifier is lazy.
+func prepare(pattern, flags string) (source string, longest bool, err error) {
+	flags, first := strings.CutPrefix(flags, FirstAlternative)
+	prefix, err := flagsOf(flags)
+	return prefix + Translate(pattern), !first && !lazy.MatchString(pattern), err
+}
+
+func compile(source string, longest bool) (*regexp.Regexp, error) {
+	re, err := regexp.Compile(source)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	if longest {
+		re.Longest()
+	}
+	return re, nil
+}
+
+func invalid(err error) error {
+	return dberr.New(dberr.InvalidSQL, "invalid regular expression: %w", err)
+}
+
+// Similar translates a pattern of SIMILAR TO into a regular expression that matches the whole text. The part between
+// two escaped double quotes becomes its only group.
 func Similar(pattern, escape string) (string, error) {
 	if utf8.RuneCountInString(escape) > 1 {
 		return "", dberr.New(dberr.InvalidArgument, "invalid escape string: it must be empty or one character")
 	}
+	if len(pattern) > patternBytesMax {
+		return "", tooComplex()
+	}
 	out := []byte("^(?:")
-	escaped, inBrackets := false, false
+	escaped, inBrackets, separators := false, false, 0
 	for _, r := range pattern {
 		c := string(r)
 		switch {
 		case escaped && c == `"` && !inBrackets:
-			return "", dberr.New(dberr.Unsupported, `the separators %s" of SIMILAR TO are not supported: use a regular expression with groups`, escape)
+			if separators++; separators > 2 {
+				return "", dberr.New(dberr.InvalidArgument, "SQL regular expression may not contain more than two escape-double-quote separators")
+			}
+			if separators == 1 { // the part before the group is as short as possible
+				out = append([]byte("^(?U:"), append(out[len("^(?:"):], ")("...)...)
+			} else {
+				out = append(out, ")(?:"...)
+			}
+			escaped = false
 		case escaped:
 			out, escaped = append(append(out, '\\'), c...), false
 		case c == escape:
@@ -157,5 +188,3 @@ func Similar(pattern, escape string) (string, error) {
 	}
 	return string(append(out, ")$"...)), nil
 }
-
-// matchesList is TRUE where a pattern fits, for ANY, or all do; among others a NULL makes it NULL.
