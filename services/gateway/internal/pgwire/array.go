@@ -126,7 +126,7 @@ func declareArrays(text string, params []uint32) {
 			element = catalog.OIDOID
 		}
 		if i := atoi(m[1]) - 1; i >= 0 && i < len(params) && params[i] == 0 {
-			params[i] = catalog.ArrayOID(element)
+			params[i] = catalog.ResultArrayOID(element)
 		}
 	}
 }
