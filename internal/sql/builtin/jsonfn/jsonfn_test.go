@@ -68,6 +68,18 @@ func TestBuildAndModify(t *testing.T) {
 	)
 }
 
+func TestPaths(t *testing.T) {
+	calltest.Check(t,
+		call("jsonb_path_query", "jsonb:"+sample, "text:$.a[*] ? (@ >= $n)", `text:{"n":1}`, "1 | 20"),
+		call("jsonb_path_query_array", "jsonb:"+sample, `text:$.a[*] ? (@ like_regex "^X" flag "i")`, `["x\ty"]`),
+		call("jsonb_path_query_first", "jsonb:"+sample, "text:$.z", "NULL"),
+		call("jsonb_path_exists", "jsonb:"+sample, "text:strict $.z", "error: does not contain key"),
+		call("@?", "jsonb:"+sample, "text:strict $.z", "NULL"),
+		call("jsonb_path_match", "jsonb:"+sample, "text:$.a", "error: single boolean result"),
+		call("@@", "jsonb:"+sample, "text:$.a[0] == 1", "true"),
+	)
+}
+
 func TestRecordKeepsDefaultsOfMissingMembers(t *testing.T) {
 	row := types.RecordOf(types.Field{Name: "a", Type: types.Int4}, types.Field{Name: "b", Type: textArray}, types.Field{Name: "c", Type: types.Text})
 	c := &builtin.Call{Env: &builtin.Env{Context: t.Context()}, Args: builtin.Args(row, types.JSON), Result: row}
