@@ -116,6 +116,9 @@ func TestAggregates(t *testing.T) {
 		{"percentile_cont within group", of(double, types.Int4), "0.3|7;0.3|100", "34.9 DOUBLE"},
 		{"percentile_cont within group", of(double, types.Date), "0.3|2024-01-01;0.3|2024-01-04", "2024-01-01 21:36:00 TIMESTAMP"},
 		{"percentile_cont within group", of(double, types.Int4), "2|7", "22003"},
+		{"max", of(types.Int4, types.Int8), "1|2;5|2;3|2;0|2", "{5,3} JSON"},
+		{"percentile_disc within group", of(types.ArrayOf(double), types.Text), "{0,NULL,0.9}|a;{0,NULL,0.9}|b", "{a,NULL,b} JSON"},
+		{"percentile_cont within group", of(double, types.Interval), "0.3|1 day;0.3|2 days", "1 day 07:12:00 TEXT"},
 		{"approx_distinct", of(money), "1.0;1.00;2", "2 BIGINT"},
 	} {
 		if got := aggregate(t, c.name, c.args, c.rows); got != c.want {

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/timefn"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
@@ -25,6 +26,7 @@ func init() {
 	for _, t := range continuous {
 		builtin.Register(percentiles("percentile_cont", t.argument, t.result, interpolated)...)
 	}
+	builtin.Register(percentiles("percentile_cont", types.Interval, types.Interval, interpolated)...)
 	builtin.Register(percentiles("percentile_disc", types.AnyElement, types.AnyElement, discrete)...)
 	builtin.Register(
 		builtin.Function{
@@ -152,6 +154,8 @@ func interpolated(sorted []datum.Datum, fraction float64, result types.Type) (da
 		return datum.Convert(datum.Float(v), catalog.Type{Kind: result.Definition().Column})
 	case result.Is(types.Numeric):
 		return betweenDecimals(low, high, share, result)
+	case result.Is(types.Interval):
+		return betweenIntervals(low, high, share)
 	}
 	// The other types count microseconds.
 	column := catalog.Type{Kind: result.Definition().Column}
@@ -162,6 +166,17 @@ func interpolated(sorted []datum.Datum, fraction float64, result types.Type) (da
 	}
 	v := low.AsInt() + int64(math.Round(share*(float64(high.AsInt())-float64(low.AsInt()))))
 	return datum.Convert(datum.Int(v), column)
+}
+
+func betweenIntervals(low, high datum.Datum, share float64) (datum.Datum, error) {
+	distance, err := timefn.AddIntervals(high, low, -1)
+	if err == nil {
+		distance, err = timefn.Multiply(distance, share)
+	}
+	if err != nil {
+		return datum.Null, err
+	}
+	return timefn.AddIntervals(low, distance, 1)
 }
 
 // betweenDecimals keeps the type of the values, and drops further digits.

@@ -88,7 +88,7 @@ func floatToDigits(x float64, digits int64, r datum.Rounding) float64 {
 		whole = math.Trunc
 	}
 	const exponentMax = 400 // beyond that of every double
-	unit := math.Pow10(int(min(max(digits, -digits), exponentMax)))
+	unit := math.Pow10(int(min(magnitude(digits), exponentMax)))
 	switch {
 	case math.IsNaN(x) || math.IsInf(x, 0):
 		return x
