@@ -15,6 +15,8 @@ import (
 type Use struct {
 	// Index is nil for the primary key.
 	Index *catalog.Index
+	// UniqueColumn says that Index stands for the entries of a UNIQUE column and has its id. They hold no _seq, and NULL has none.
+	UniqueColumn bool
 	// Columns are what the rows are ordered by. An index that does not end with _seq is ordered by the primary key behind its own columns.
 	Columns []catalog.IndexColumn
 	// Equal are the values that the first columns have in all rows that can match; NULL is one.
@@ -47,15 +49,12 @@ func Choose(t *catalog.Table, filter *exprv1.Expr, order []*exprv1.OrderBy, limi
 
 // Choose returns the order that serves best; see there.
 func (w *Wanted) Choose() *Use {
-	t := w.table
 	best := w.ByKey()
+	if best.Empty {
+		return best
+	}
 	var ordered *Use
-	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		if !x.Ready() || best.Empty || !w.concerns(x) {
-			continue
-		}
-		u := w.byIndex(x)
+	for _, u := range w.indexUses() {
 		if u.Ordered && u.limited && (ordered == nil || u.better(ordered)) {
 			ordered = u
 		}
@@ -67,6 +66,19 @@ func (w *Wanted) Choose() *Use {
 		best.Else = ordered
 	}
 	return best
+}
+
+// indexUses are the uses of the indexes that may help.
+func (w *Wanted) indexUses() (uses []*Use) {
+	for i := range w.table.Indexes {
+		if x := &w.table.Indexes[i]; x.Ready() && w.concerns(x) {
+			uses = append(uses, w.byIndex(x))
+		}
+	}
+	if w.uniqueColumns {
+		uses = append(uses, w.uniqueColumnUses()...)
+	}
+	return uses
 }
 
 // concerns reports whether an index can help: its first column is bound by the filter, or comes first in the wanted order.
@@ -89,6 +101,8 @@ type Wanted struct {
 	nulls   []uint32
 	order   []catalog.IndexColumn
 	limited bool
+	// uniqueColumns says that the reader can use the entries of UNIQUE columns.
+	uniqueColumns bool
 }
 
 // New looks at a filter once for all ways to read a table; see Choose for the arguments.
@@ -207,6 +221,9 @@ func (u *Use) better(than *Use) bool {
 	return slices.Compare(a[:], b[:]) > 0
 }
 
+// orderRank is the element of a rank that says whether the order saves sorting.
+const orderRank = 2
+
 func (u *Use) rank() [4]int {
 	var r [4]int
 	switch {
@@ -217,7 +234,7 @@ func (u *Use) rank() [4]int {
 	}
 	r[1] = len(u.Equal)
 	if u.Ordered && u.limited {
-		r[2] = 1
+		r[orderRank] = 1
 	}
 	switch next := u.Next; {
 	case next == nil:

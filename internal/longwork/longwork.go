@@ -81,6 +81,9 @@ func (q *Queue) BeginRows(user string, n int) *Work {
 // Do computes a piece of work that is known to be long.
 func (w *Work) Do(piece func()) { w.on(machine.Behind, piece) }
 
+// Steadily is Do for a piece that can take any time, and calls Pause now and then. It always gets some of a processor.
+func (w *Work) Steadily(piece func()) { w.on(machine.BehindSteadily, piece) }
+
 func (w *Work) on(thread func(work func()), piece func()) {
 	if w == nil || w.queue == nil {
 		piece()

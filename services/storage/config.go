@@ -37,6 +37,7 @@ const (
 	defaultRetention     = 24 * time.Hour
 	defaultPruneInterval = 10 * time.Minute
 	defaultStreamBytes   = 256 << 20
+	defaultPlanCache     = 64 << 20
 	defaultRole          = "storage"
 	defaultReplication   = 3
 	defaultExpect        = 1
@@ -58,6 +59,14 @@ const (
 	memTableShare      = 128
 	memTableBytesLeast = 64 << 20
 	memTableBytesMost  = 128 << 20
+)
+
+// A statement may use a sixteenth of that memory, within these bounds. One account gets twice as much, and all accounts
+// together twice that, so that no single account can exhaust the node's share.
+const (
+	statementShare      = 16
+	statementBytesLeast = 64 << 20
+	statementBytesMost  = 512 << 20
 )
 
 // nodeMax is the highest NodeID: the upper half of the snowflake node numbers belongs to query nodes.
@@ -134,6 +143,10 @@ type Config struct {
 	PruneInterval         config.Duration `toml:"prune_interval" doc:"interval at which old changes are removed from the change log"`
 	TopicVisibility       config.Duration `toml:"topic_visibility_timeout" env:"KALAMDB_TOPIC_VISIBILITY_TIMEOUT_SECS=s,KALAMDB_VISIBILITY_TIMEOUT_SECS=s" doc:"time that a consumer has to acknowledge a topic message before it is delivered again"`
 	StreamMemoryBytes     int64           `toml:"stream_memory_bytes" doc:"memory limit for all STREAM tables on the node"`
+	StatementMemoryBytes  int64           `toml:"statement_memory_bytes" doc:"memory that one statement may use on a storage node for sorting, hashing and results; 0 means 1/16 of the machine's memory, between 64 and 512 MiB"`
+	AccountMemoryBytes    int64           `toml:"account_memory_bytes" doc:"memory that the running statements of one account may use on a storage node; 0 means twice storage.statement_memory_bytes"`
+	StatementsMemoryBytes int64           `toml:"statements_memory_bytes" doc:"memory that all running statements may use on a storage node; 0 means twice storage.account_memory_bytes"`
+	PlanCacheBytes        int64           `toml:"plan_cache_bytes" doc:"size of the cache of compiled query plans on a storage node"`
 	UserRetention         string          `toml:"user_retention" doc:"how long a dropped user can be restored before the user's data is erased; a duration of 0s or more"`
 	AuditRetention        config.Duration `toml:"audit_retention" doc:"how long audit log records are kept"`
 	AuditRecordsMax       uint64          `toml:"audit_records_max" doc:"maximum number of records in each of the two audit logs (admin and access); a record takes about 400 bytes"`
@@ -197,6 +210,9 @@ func (c Config) withDefaults() (Config, error) {
 	c.PruneInterval, c.AuditRetention = cmp.Or(c.PruneInterval, config.Duration(defaultPruneInterval)), cmp.Or(c.AuditRetention, config.Duration(defaultAuditRetained))
 	c.StreamMemoryBytes, c.AuditRecordsMax = cmp.Or(c.StreamMemoryBytes, defaultStreamBytes), cmp.Or(c.AuditRecordsMax, defaultAuditRecords)
 	c.TopicVisibility = cmp.Or(c.TopicVisibility, config.Duration(defaultVisibility))
+	if err := c.limitStatements(); err != nil {
+		return c, err
+	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -265,6 +281,19 @@ func masterKey(given keyring.Master, text, setting string) (keyring.Master, erro
 		return nil, dberr.New(dberr.InvalidArgument, "storage.%s: %w", setting, err)
 	}
 	return m, nil
+}
+
+// limitStatements applies the defaults of the memory that query plans may use.
+func (c *Config) limitStatements() error {
+	c.StatementMemoryBytes = cmp.Or(c.StatementMemoryBytes, min(max(machine.Memory()/statementShare, statementBytesLeast), statementBytesMost))
+	c.AccountMemoryBytes = cmp.Or(c.AccountMemoryBytes, 2*c.StatementMemoryBytes)
+	c.StatementsMemoryBytes = cmp.Or(c.StatementsMemoryBytes, 2*c.AccountMemoryBytes)
+	c.PlanCacheBytes = cmp.Or(c.PlanCacheBytes, defaultPlanCache)
+	if min(c.StatementMemoryBytes, c.AccountMemoryBytes, c.StatementsMemoryBytes, c.PlanCacheBytes) < 0 {
+		return dberr.New(dberr.InvalidArgument, "storage.statement_memory_bytes = %d, account_memory_bytes = %d, statements_memory_bytes = %d, plan_cache_bytes = %d: none may be negative",
+			c.StatementMemoryBytes, c.AccountMemoryBytes, c.StatementsMemoryBytes, c.PlanCacheBytes)
+	}
+	return nil
 }
 
 func checkMemTable(setting string, bytes uint64) error {

@@ -16,10 +16,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/backup"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/catalogstate"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/erasure"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/fragment"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/lease"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/raftlog"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/replica"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/storages"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/tablejob"
@@ -43,7 +43,7 @@ type service struct {
 	*erasure.Eraser
 	*storages.Admin
 
-	scans    *scan.Server
+	reads    *fragment.Server
 	catalog  *catalogstate.State
 	replicas *replica.Manager
 	leases   *lease.Leases
@@ -227,7 +227,16 @@ func (s *service) answer(ctx context.Context, begun <-chan waiter, send func(*st
 
 // Read answers a short scan.
 func (s *service) Read(ctx context.Context, req *storagev1.ReadRequest) (*storagev1.ReadResponse, error) {
-	return s.scans.Read(ctx, req)
+	return s.reads.Read(ctx, req)
+}
+
+// RunPlan runs a short query plan.
+func (s *service) RunPlan(ctx context.Context, req *storagev1.RunPlanRequest) (*storagev1.RunPlanResponse, error) {
+	rows, err := s.reads.RunPlan(ctx, req.GetPlan())
+	if err != nil {
+		return nil, err
+	}
+	return &storagev1.RunPlanResponse{Result: rows}, nil
 }
 
 // Watch serves partition watches.

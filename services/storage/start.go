@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/keyring"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/rpcnet"
+	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	clusterv1 "github.com/kalamdb/kalamdb-go/proto/cluster/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
@@ -30,6 +31,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/directory"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/entry"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/erasure/scrub"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/fragment"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/node"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/pace"
@@ -268,7 +270,23 @@ func (s *Storage) makeReplicas() (err error) {
 			}, Logger: s.cfg.Logger},
 		NodeID: s.member.NodeID, Catalog: s.catalog, Log: s.raftLog, Mux: s.mux, FS: s.dir.FS, SpoolDir: s.dir.Join("spool"), Settings: s.cfg.raftSettings(),
 		Memory: s.memory, Found: func() bool { return s.member.Founder }, Confirm: s.peers.ConfirmCatalog})
-	return err
+	if err != nil {
+		return err
+	}
+	return s.makeReads()
+}
+
+// makeReads makes the server of scans and query plans.
+func (s *Storage) makeReads() error {
+	scans, err := scan.NewServer(s.replicas, scan.Config{Cold: s.cold, Open: s.checkOpen, Long: s.long})
+	if err != nil {
+		return err
+	}
+	s.reads = fragment.NewServer(fragment.Config{Shards: s.replicas, Scans: scans, Cold: s.cold, Long: s.long, Logger: s.cfg.Logger,
+		Memory:     budget.Limits{Statement: s.cfg.StatementMemoryBytes, Account: s.cfg.AccountMemoryBytes, Server: s.cfg.StatementsMemoryBytes},
+		CacheBytes: s.cfg.PlanCacheBytes})
+	s.metrics.long = append(s.metrics.long, s.reads.Metrics()...)
+	return nil
 }
 
 // observe is told of all that shards apply.
@@ -276,6 +294,9 @@ func (s *Storage) observe(sh *shard.Shard, b *entry.Batch) {
 	s.metrics.applied(b)
 	s.tiering.Observe(sh, b)
 	s.consumers.Observe(b)
+	if len(b.Erased) > 0 {
+		s.reads.Forget()
+	}
 }
 
 // openReplicas opens the shards that the catalog places here.
@@ -296,11 +317,7 @@ func (s *Storage) openReplicas(ctx context.Context) error {
 }
 
 // serve opens the address. Until the node belongs to a cluster only Hello is answered.
-func (s *Storage) serve(context.Context) error {
-	scans, err := scan.NewServer(s.replicas, scan.Config{Cold: s.cold, Open: s.checkOpen, Long: s.long})
-	if err != nil {
-		return err
-	}
+func (s *Storage) serve(context.Context) (err error) {
 	watches := watch.NewServer(s.replicas)
 	watches.Open = s.checkOpen
 	s.gate = node.NewGate()
@@ -311,9 +328,9 @@ func (s *Storage) serve(context.Context) error {
 	}
 	catalogv1.RegisterCatalogServiceServer(s.server.Registrar(), s.commands)
 	storagev1.RegisterStorageServiceServer(s.server.Registrar(), &service{Backups: s.backups, Restorer: s.userRestores, Jobs: s.tableJobs, Tiering: s.tiering,
-		Eraser: s.eraser, Admin: s.storageAdmin, scans: scans, catalog: s.catalog, replicas: s.replicas, leases: s.leases, watches: watches, hot: s.hot, raftLog: s.raftLog, memory: s.memory, metrics: s.metrics})
+		Eraser: s.eraser, Admin: s.storageAdmin, reads: s.reads, catalog: s.catalog, replicas: s.replicas, leases: s.leases, watches: watches, hot: s.hot, raftLog: s.raftLog, memory: s.memory, metrics: s.metrics})
 	storagev1.RegisterTopicServiceServer(s.server.Registrar(), s.consumers)
-	flightv1.RegisterFlightServiceServer(s.server.Registrar(), scans)
+	flightv1.RegisterFlightServiceServer(s.server.Registrar(), s.reads)
 	clusterv1.RegisterClusterServiceServer(s.server.Registrar(), clusterservice.New(clusterservice.Config{Member: s.member, Directory: s.directory,
 		Controller: s.controller, Catalog: s.catalog, Commands: s.commands, CatalogGroup: &s.catalogGroup, Replicas: s.replicas, Peers: s.peers, Logger: s.cfg.Logger}))
 	s.server.Serve()

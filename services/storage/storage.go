@@ -23,6 +23,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/directory"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/erasure"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/erasure/scrub"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/fragment"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/job"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/lease"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/node"
@@ -62,6 +63,7 @@ type Storage struct {
 	segments *segmentsync.Sync
 	storages *storages.Storages // where segments are that are not on the disk
 	cold     *cold.Readers      // reads both
+	reads    *fragment.Server   // runs scans and query plans
 
 	// The node as one of its cluster.
 	member       *node.Member

@@ -11,7 +11,6 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/manifest"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/segment"
 )
 
 // Find returns the newest version of a key in a partition's segments. key are the values of t's key columns, encoded is what
@@ -57,21 +56,12 @@ func (r *Readers) findIn(ctx context.Context, shard uint32, t *catalog.Table, e 
 	if err != nil {
 		return v, false, err
 	}
-	i, ok, err := exactly(rows, encoded)
+	i, ok, err := rows.Find(encoded, 0)
 	if err != nil || !ok {
 		return v, false, err
 	}
 	v, err = rows.Version(i)
 	return v, err == nil, err
-}
-
-// exactly finds the row that has a key.
-func exactly(rows *segment.Rows, key []byte) (i int, ok bool, err error) {
-	if i, err = rows.LowerBound(key); err != nil || i == rows.Len() {
-		return i, false, err
-	}
-	found, err := rows.Key(i)
-	return i, err == nil && bytes.Equal(found, key), err
 }
 
 // Between says from which value to which one a column's values are in some rows; ok is false when that is not known.

@@ -37,5 +37,6 @@ func (s *Schema) apply(b *Batch, _ uint64) error {
 		return err
 	}
 	b.state.schemas[s.Table] = s.Version
+	b.Reshapes = true // readers remember the version together with the lists of segments
 	return nil
 }

@@ -1,6 +1,7 @@
 package keycodec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -75,6 +76,54 @@ func DecodeIndexDatum(src []byte, descending bool) (d datum.Datum, rest []byte, 
 		return datum.Null, nil, err
 	}
 	return d, src[len(src)-len(left):], nil
+}
+
+// Decoder is DecodeIndexDatum without allocations. Its values are valid until Reset.
+type Decoder struct{ memory []byte }
+
+// Reset lets the decoder use its memory again.
+func (r *Decoder) Reset() { r.memory = r.memory[:0] }
+
+// Next reads a value into d and returns what follows.
+func (r *Decoder) Next(src []byte, descending bool, d *datum.Datum) (rest []byte, err error) {
+	if len(src) > 0 && (src[0] == nullLeast || src[0] == nullGreatest) {
+		*d = datum.Null
+		return src[1:], nil
+	}
+	plain := src
+	if descending {
+		at := len(r.memory)
+		r.memory = append(r.memory, src...)
+		plain = r.memory[at:]
+		invert(plain)
+	}
+	body, left, ok := unescapedBody(plain)
+	if ok { // package datum shares memory only with values in its own encoding
+		at := len(r.memory)
+		r.memory = append(binary.AppendUvarint(append(r.memory, plain[0]), uint64(len(body))), body...)
+		_, err = datum.DecodeShared(r.memory[at:], d)
+	} else {
+		*d, left, err = DecodeDatum(plain)
+	}
+	return src[len(src)-len(left):], err
+}
+
+// unescapedBody cuts off the bytes of a UUID, or of text or bytes that hold no zero.
+func unescapedBody(src []byte) (body, rest []byte, ok bool) {
+	if len(src) == 0 {
+		return nil, nil, false
+	}
+	switch kind, src := datum.Kind(src[0]), src[1:]; kind {
+	case datum.KindUUID:
+		if n := fixedBytes(kind); len(src) >= n {
+			return src[:n], src[n:], true
+		}
+	case datum.KindText, datum.KindBytes:
+		if n := bytes.IndexByte(src, escape); n >= 0 && n+1 < len(src) && src[n+1] == endMark {
+			return src[:n], src[n+2:], true
+		}
+	}
+	return nil, nil, false
 }
 
 func invert(b []byte) {

@@ -194,10 +194,15 @@ func UniqueColumnPrefix(shard, table, column uint32) []byte {
 // UniqueKey is the entry of a value in the unique index of a column; its value is the row key's
 // values, by AppendKeyValues.
 func UniqueKey(dst []byte, shard, table, column uint32, user string, value datum.Datum) []byte {
+	return AppendDatum(UniquePartitionPrefix(dst, shard, table, column, user), value)
+}
+
+// UniquePartitionPrefix starts the entries of a UNIQUE column in one partition.
+func UniquePartitionPrefix(dst []byte, shard, table, column uint32, user string) []byte {
 	dst = shardPrefix(dst, spaceUnique, shard)
 	dst = binary.BigEndian.AppendUint32(dst, table)
 	dst = binary.BigEndian.AppendUint32(dst, column)
-	return AppendDatum(appendEscaped(dst, user), value)
+	return appendEscaped(dst, user)
 }
 
 // AppendKeyValues encodes a primary key alone, as unique index entries hold it: a row key without its

@@ -85,7 +85,8 @@ type shownColumn struct {
 	padded *catalog.Column
 }
 
-func (s *Server) plan(req *storagev1.ScanRequest) (*plan, error) {
+// Authorize returns the table of a request, if the request was bound to its newest version and may read the partition.
+func (s *Server) Authorize(req *storagev1.ScanRequest) (*catalog.Table, error) {
 	t, ok := s.shards.Table(req.GetTableId())
 	if !ok {
 		return nil, dberr.New(dberr.TableNotFound, "scan: there is no table %d", req.GetTableId())
@@ -97,20 +98,27 @@ func (s *Server) plan(req *storagev1.ScanRequest) (*plan, error) {
 	if err := authorize(t, req); err != nil {
 		return nil, err
 	}
-	if req.GetCatchUp() != storagev1.CatchUp_CATCH_UP_UNSPECIFIED && (t.Kind == catalog.StreamTable || req.GetAllUsers() && t.Kind.PerUser()) {
-		return nil, dberr.New(dberr.InvalidArgument, "scan: catch_up reads one user's rows, or those of a SHARED table")
-	}
 	if t.Kind.PerUser() && !req.GetAllUsers() && s.cfg.Open != nil {
 		if err := s.cfg.Open(req.GetUserId()); err != nil {
 			return nil, err
 		}
+	}
+	return t, nil
+}
+
+func (s *Server) plan(req *storagev1.ScanRequest) (*plan, error) {
+	t, err := s.Authorize(req)
+	if err != nil {
+		return nil, err
+	}
+	if req.GetCatchUp() != storagev1.CatchUp_CATCH_UP_UNSPECIFIED && (t.Kind == catalog.StreamTable || req.GetAllUsers() && t.Kind.PerUser()) {
+		return nil, dberr.New(dberr.InvalidArgument, "scan: catch_up reads one user's rows, or those of a SHARED table")
 	}
 	p := &plan{req: req, table: t, user: req.GetUserId(), env: predicate.Env{NowUS: req.GetNowUs(),
 		UserID: req.GetIdentity().GetUserId(), Role: catalog.Role(req.GetIdentity().GetRole())}}
 	if s.cfg.Long != nil {
 		p.work = s.cfg.Long.Begin(p.env.UserID)
 	}
-	var err error
 	if p.layout, err = s.layoutOf(t, req.GetColumnIds()); err != nil {
 		return nil, err
 	}

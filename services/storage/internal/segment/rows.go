@@ -42,6 +42,9 @@ type Rows struct {
 	cells  Cells
 	// memory has the latest keys and rows. What was returned stays as it is.
 	memory []byte
+	// probe is the key that was compared last. keysInMemory is set once all pages of the key were found in memory.
+	probe        []byte
+	keysInMemory bool
 	// err is why a value is missing.
 	err error
 }
@@ -270,16 +273,40 @@ func (r *Rows) Version(i int) (v keycodec.Version, err error) {
 
 // LowerBound is the first row whose key is not below key.
 func (r *Rows) LowerBound(key []byte) (int, error) {
-	var at []byte
-	var failed error
-	n := sort.Search(r.Len(), func(i int) bool {
-		if failed != nil {
-			return true
+	n := sort.Search(r.Len(), func(i int) bool { return r.compare(i, key) >= 0 })
+	return n, r.err
+}
+
+// compare compares the key of a row with a key. It returns 0 after an error, which r.err then has.
+func (r *Rows) compare(i int, key []byte) int {
+	probe, err := r.appendKey(r.probe[:0], i)
+	if err != nil {
+		return 0
+	}
+	r.probe = probe
+	return bytes.Compare(probe, key)
+}
+
+// Find returns the row that has a key. It first tries the neighbours of the row near, unless that is 0.
+func (r *Rows) Find(key []byte, near int) (i int, ok bool, err error) {
+	if near > 0 && near < r.Len()-1 {
+		if i = near + 1; r.compare(i, key) == 0 {
+			return i, r.err == nil, r.err
 		}
-		at, failed = r.appendKey(at[:0], i)
-		return bytes.Compare(at, key) >= 0
-	})
-	return n, failed
+		if i = near - 1; r.compare(i, key) == 0 {
+			return i, r.err == nil, r.err
+		}
+	}
+	if i, err = r.LowerBound(key); err != nil || i == r.Len() {
+		return i, false, err
+	}
+	return i, r.compare(i, key) == 0 && r.err == nil, r.err
+}
+
+// KeysInMemory reports whether a key can be looked for without the file.
+func (r *Rows) KeysInMemory() bool {
+	r.keysInMemory = r.keysInMemory || r.group.KeysInMemory(r.table)
+	return r.keysInMemory
 }
 
 // KeysInMemory reports whether a key can be looked for without the file.

@@ -3,6 +3,7 @@ package storeread
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -64,6 +65,38 @@ func (s *Steady) NewIterWithContext(ctx context.Context, o *pebble.IterOptions) 
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.reader().NewIterWithContext(ctx, o)
+}
+
+// OpenTogether opens an iterator for each reader. Together they show one state of the store, so readers that see the
+// same state get the same iterator. All callers must list readers in one order, and each reader once.
+func OpenTogether(ctx context.Context, readers []pebble.Reader, its []*pebble.Iterator) error {
+	return openFrom(ctx, 0, readers, its)
+}
+
+// openFrom locks the readers from position n on. While all are locked, no change in steps begins or is acknowledged.
+func openFrom(ctx context.Context, n int, readers []pebble.Reader, its []*pebble.Iterator) (err error) {
+	if n < len(readers) {
+		if s, ok := readers[n].(*Steady); ok {
+			s.mu.RLock()
+			defer s.mu.RUnlock()
+		}
+		return openFrom(ctx, n+1, readers, its)
+	}
+	for i, r := range readers {
+		if same := slices.IndexFunc(readers[:i], func(o pebble.Reader) bool { return lockedState(o) == lockedState(r) }); same >= 0 {
+			its[i] = its[same]
+		} else if its[i], err = lockedState(r).NewIterWithContext(ctx, nil); err != nil {
+			return Failed(err)
+		}
+	}
+	return nil
+}
+
+func lockedState(r pebble.Reader) pebble.Reader {
+	if s, ok := r.(*Steady); ok {
+		return s.reader()
+	}
+	return r
 }
 
 // Close implements pebble.Reader. The store is its owner's to close.
