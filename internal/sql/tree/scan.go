@@ -5,7 +5,7 @@ package tree
 type Scan struct {
 	// Table is a position in Plan.Tables.
 	Table int `json:"table"`
-	// Columns are ids, including those of system columns.
+	// Columns are ids, including those of system columns. For a system table they are positions.
 	Columns []uint32 `json:"columns,omitempty"`
 	// Terms must all be true for a row. The source enforces them exactly.
 	Terms []Term `json:"terms,omitempty"`

@@ -1,0 +1,115 @@
+package bind
+
+import (
+	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+)
+
+// This file gives types to constants and parameters.
+
+func literal(c *pg.A_Const) (*tree.Expr, error) {
+	switch v := c.GetVal().(type) {
+	case *pg.A_Const_Ival:
+		return tree.NewConst(datum.Int(int64(v.Ival.GetIval())), types.Int4), nil
+	case *pg.A_Const_Fval:
+		return number(v.Fval.GetFval())
+	case *pg.A_Const_Boolval:
+		return tree.NewConst(datum.Bool(v.Boolval.GetBoolval()), types.Bool), nil
+	case *pg.A_Const_Sval:
+		return tree.NewConst(datum.Text(v.Sval.GetSval()), types.Unknown), nil
+	case *pg.A_Const_Bsval:
+		return nil, dberr.New(dberr.Unsupported, "bit strings are not supported")
+	}
+	return tree.NewConst(datum.Null, types.Unknown), nil
+}
+
+// number types a numeric literal that the parser did not read as an integer.
+func number(text string) (*tree.Expr, error) {
+	d, err := datum.ParseNumber(text)
+	switch {
+	case err != nil:
+		return nil, err
+	case d.Kind() == datum.KindFloat:
+		return tree.NewConst(d, types.Float8), nil
+	case d.Kind() == datum.KindDecimal:
+		return tree.NewConst(d, numericOf(d)), nil
+	case d.AsInt() == int64(int32(d.AsInt())):
+		return tree.NewConst(d, types.Int4), nil
+	}
+	return tree.NewConst(d, types.Int8), nil
+}
+
+// numericOf is the narrowest numeric that holds a decimal with a digit before its point.
+func numericOf(d datum.Datum) types.Type {
+	_, _, scale := d.AsDecimal()
+	digits := len(strings.TrimPrefix(d.DecimalBig().String(), "-"))
+	return types.NumericOf(uint8(min(max(digits, int(scale)+1), types.PrecisionMax)), scale)
+}
+
+// anyNumeric is the type of a numeric whose value is not known when the statement is bound.
+var anyNumeric = types.NumericOf(catalog.Numeric.Precision, catalog.Numeric.Scale)
+
+var paramTypes = map[datum.Kind]types.Type{
+	datum.KindNull: types.Unknown, datum.KindText: types.Unknown, datum.KindBool: types.Bool, datum.KindInt: types.Int8,
+	datum.KindFloat: types.Float8, datum.KindDecimal: anyNumeric, datum.KindBytes: types.Bytea,
+	datum.KindTimestamp: types.Timestamp, datum.KindDate: types.Date, datum.KindTime: types.Time, datum.KindUUID: types.UUID,
+	datum.KindEmbedding: types.Vector, datum.KindInterval: types.Interval,
+}
+
+func (b *binder) param(number int) (*tree.Expr, error) {
+	if number < 1 || number > len(b.Params) {
+		return nil, dberr.New(dberr.InvalidArgument, "the statement has parameter $%d, but %d were given", number, len(b.Params))
+	}
+	b.out.Plan.Params = max(b.out.Plan.Params, number)
+	return &tree.Expr{Op: tree.Param, Type: paramTypes[b.Params[number-1]], Index: number - 1}, nil
+}
+
+// fromUnknown reads a literal or a parameter as a value of the type that its context has chosen.
+func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
+	isOpenNumeric := to.Is(types.Numeric) && to.Precision == 0
+	if isOpenNumeric {
+		to = anyNumeric
+	}
+	if e.Op == tree.Param {
+		if b.out.ParamTypes[e.Index].ID == "" {
+			b.out.ParamTypes[e.Index] = to
+		}
+		if to.Is(types.Text) {
+			return relabel(e, to), nil
+		}
+		return &tree.Expr{Op: tree.ViaText, Type: to, Args: []*tree.Expr{e}}, nil
+	}
+	if e.Value.IsNull() {
+		return tree.NewConst(datum.Null, to), nil
+	}
+	if to.Category() == types.CategoryDateTime && ast.IsMovingTime(e.Value.AsText()) {
+		return b.movingTime(strings.ToLower(strings.TrimSpace(e.Value.AsText())), to)
+	}
+	d, err := to.Parse(e.Value.AsText())
+	if err == nil && isOpenNumeric {
+		to = numericOf(d)
+	}
+	return tree.NewConst(d, to), err
+}
+
+// movingTime binds 'now', 'today', 'tomorrow' or 'yesterday' as a call, because plans are cached.
+func (b *binder) movingTime(word string, to types.Type) (*tree.Expr, error) {
+	e, err := b.call("now")
+	if err == nil && word != "now" {
+		if e, err = b.cast(e, types.Date); err == nil {
+			e, err = b.call("+", e, tree.NewConst(datum.Int(ast.MovingTimes[word]), types.Int4))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.cast(e, to)
+}
