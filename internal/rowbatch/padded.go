@@ -53,6 +53,18 @@ func withKey(f arrow.Field, key, value string) arrow.Field {
 	return f
 }
 
+// Computed removes the id and the flags, which only the columns of tables have.
+func Computed(f arrow.Field) arrow.Field {
+	var keys, values []string
+	for i, key := range f.Metadata.Keys() {
+		if key != FlagsKey && key != ColumnIDKey {
+			keys, values = append(keys, key), append(values, f.Metadata.Values()[i])
+		}
+	}
+	f.Metadata = arrow.NewMetadata(keys, values)
+	return f
+}
+
 // Zoned marks a field as one of points in time.
 func Zoned(f arrow.Field) arrow.Field { return withKey(f, ZoneKey, "UTC") }
 

@@ -3,12 +3,14 @@ package query
 import (
 	"cmp"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/kalamdb/kalamdb-go/internal/config"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
 )
 
 // Defaults of Config. They suit one node of two cores that runs every role.
@@ -26,6 +28,7 @@ const (
 	defaultStatementsWaitingMax = 4096
 	defaultSQLBytesMax          = 1 << 20 // spec 1.1
 	defaultEngineMemoryBytes    = 512 << 20
+	defaultStatementMemoryBytes = 256 << 20
 	defaultEngineThreads        = 2
 	defaultEngineConnections    = 16
 )
@@ -57,6 +60,8 @@ type Config struct {
 	StatementsMax        int             `toml:"statements_max" doc:"maximum number of requests that run concurrently"`
 	StatementsWaitingMax int             `toml:"statements_waiting_max" doc:"maximum number of queued requests; further requests are rejected"`
 	SQLBytesMax          int             `toml:"sql_bytes_max" doc:"maximum bytes of SQL text in one request"`
+	Engine               string          `toml:"engine" doc:"engine that runs queries: auto, or for diagnosis rows (the row executor only) or duckdb (DuckDB only)"`
+	StatementMemoryBytes int64           `toml:"statement_memory_bytes" doc:"memory that one statement may use on a query node for sorting, hashing and computed values; one account may use twice as much, and all accounts four times as much"`
 	EngineMemoryBytes    int64           `toml:"engine_memory_bytes" doc:"memory limit of the query engine"`
 	EngineThreads        int             `toml:"engine_threads" doc:"number of threads of the query engine"`
 	EngineConnections    int             `toml:"engine_connections" doc:"maximum number of statements that the query engine runs concurrently"`
@@ -95,6 +100,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.StatementsWaitingMax = cmp.Or(c.StatementsWaitingMax, defaultStatementsWaitingMax)
 	c.SQLBytesMax = cmp.Or(c.SQLBytesMax, defaultSQLBytesMax)
 	c.EngineMemoryBytes = cmp.Or(c.EngineMemoryBytes, defaultEngineMemoryBytes)
+	c.Engine = cmp.Or(c.Engine, string(exec.ForceNone))
+	c.StatementMemoryBytes = cmp.Or(c.StatementMemoryBytes, defaultStatementMemoryBytes)
 	c.EngineThreads = cmp.Or(c.EngineThreads, defaultEngineThreads)
 	c.EngineConnections = cmp.Or(c.EngineConnections, defaultEngineConnections)
 	if c.Now == nil {
@@ -106,7 +113,10 @@ func (c Config) withDefaults() (Config, error) {
 	if c.NodeID > nodeMax {
 		return c, dberr.New(dberr.InvalidArgument, "node number %d is above %d", c.NodeID, nodeMax)
 	}
-	if c.StatementTimeout < 0 || c.TransactionTimeout < 0 || c.ResultBytesMax < 0 || c.StatementsMax < 0 || c.StatementsWaitingMax < 0 || c.SQLBytesMax < 0 {
+	if !slices.Contains([]exec.Force{exec.ForceNone, exec.ForceRows, exec.ForceDuckDB}, exec.Force(c.Engine)) {
+		return c, dberr.New(dberr.InvalidArgument, "query.engine is %q; it must be auto, rows or duckdb", c.Engine)
+	}
+	if c.StatementMemoryBytes < 0 || c.StatementTimeout < 0 || c.TransactionTimeout < 0 || c.ResultBytesMax < 0 || c.StatementsMax < 0 || c.StatementsWaitingMax < 0 || c.SQLBytesMax < 0 {
 		return c, dberr.New(dberr.InvalidArgument, "the limits of the query role may not be negative")
 	}
 	return c, nil

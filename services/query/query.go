@@ -18,6 +18,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/router"
 	"github.com/kalamdb/kalamdb-go/internal/rpcnet"
 	"github.com/kalamdb/kalamdb-go/internal/snowflake"
+	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	clusterv1 "github.com/kalamdb/kalamdb-go/proto/cluster/v1"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/account"
@@ -126,6 +127,8 @@ func (q *Query) build() error {
 	}
 	q.audit = audit.New(audit.Config{Catalog: q.view.Client(), Reads: q.view.Reads, Logger: q.cfg.Logger, Now: q.cfg.Now})
 	p := &parts{client: storageclient.New(q.router), storage: fleet.New(q.router, q.cfg.Seeds[0], "storage"), live: fleet.New(q.router, q.cfg.Live, "live"), nextID: nextID}
+	limit := q.cfg.StatementMemoryBytes
+	p.memory = budget.NewPool(budget.Limits{Statement: limit, Account: 2 * limit, Server: 4 * limit})
 	policies, err := rowpolicy.New(q.view, p.client)
 	if err != nil {
 		return err
@@ -147,6 +150,7 @@ type parts struct {
 	client        *storageclient.Client
 	storage, live *fleet.Nodes
 	nextID        func() int64
+	memory        *budget.Pool
 }
 
 // executorOn makes what runs statements, over this role's copy of the catalog or over what an open transaction has made of it.
@@ -158,7 +162,8 @@ func (q *Query) executorOn(view *catalogview.View, p *parts) (*statement.Executo
 	tables := systemtable.New(systemtable.Config{Catalog: view, Users: view.Client(), Storage: p.storage, Live: p.live, Manifests: p.client.ListManifests,
 		Cluster: clusterv1.NewClusterServiceClient(q.router.Catalog()), Own: q.own, NodeID: uint32(q.cfg.NodeID),
 		Settings: q.cfg.Settings, Audit: q.audit, More: pg.Tables()})
-	runner, err := exec.New(exec.Config{Catalog: view, Systems: tables, Engine: q.engine, Storage: p.client, Session: pg.Functions, Logger: q.cfg.Logger, Audit: q.audit})
+	runner, err := exec.New(exec.Config{Catalog: view, Systems: tables, Engine: q.engine, Storage: p.client, Session: pg.Functions, Logger: q.cfg.Logger, Audit: q.audit,
+		NextID: p.nextID, Memory: p.memory, Long: q.long, Force: exec.Force(q.cfg.Engine)})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -72,6 +72,19 @@ func (c *Compiler) CompileAll(exprs []*tree.Expr) ([]Func, error) {
 	return funcs, nil
 }
 
+// Once evaluates an expression that reads no row and has no subquery.
+func Once(e *tree.Expr, env builtin.Env, params []datum.Datum) (datum.Datum, error) {
+	var slots tree.Slot
+	e.Walk(func(part *tree.Expr) { slots = max(slots, part.Slot+1) })
+	c := &Compiler{Env: env, Frame: make([]datum.Datum, slots), Params: params}
+	defer c.Env.Budget.End()
+	f, err := c.Compile(e)
+	if err != nil {
+		return datum.Null, err
+	}
+	return f()
+}
+
 // Into evaluates expressions into values.
 func Into(values []datum.Datum, funcs []Func) (err error) {
 	for i, f := range funcs {

@@ -12,12 +12,15 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/kalamdb/kalamdb-go/internal/audit"
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
@@ -59,7 +62,24 @@ type Config struct {
 	Logger *slog.Logger
 	// Audit is told, too; it may be nil.
 	Audit *audit.Log
+	// NextID generates snowflake ids.
+	NextID func() int64
+	// Memory limits the plans that run in the query role, and Long schedules them. Both may be nil.
+	Memory *budget.Pool
+	Long   *longwork.Queue
+	// Force overrides the choice of an engine.
+	Force Force
 }
+
+// Force names the engine that runs every SELECT.
+type Force string
+
+// The values of the setting query.engine.
+const (
+	ForceNone   Force = "auto"
+	ForceRows   Force = "rows"
+	ForceDuckDB Force = "duckdb"
+)
 
 // Runner runs SELECTs. It is safe for concurrent use.
 type Runner struct {
@@ -67,6 +87,7 @@ type Runner struct {
 	// Policies decide which rows of a table are read and written.
 	Policies *rowpolicy.Rules
 	planner  *planner.Planner
+	prepared *lru.Cache[preparedKey, *prepared]
 	alloc    memory.Allocator
 }
 
@@ -83,7 +104,11 @@ func New(cfg Config) (*Runner, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
-	return &Runner{Config: cfg, Policies: policies, planner: planner, alloc: memory.DefaultAllocator}, nil
+	plans, err := lru.New[preparedKey, *prepared](preparedMax)
+	if err != nil {
+		return nil, dberr.New(dberr.Internal, "make the cache of plans: %w", err)
+	}
+	return &Runner{Config: cfg, Policies: policies, planner: planner, prepared: plans, alloc: memory.DefaultAllocator}, nil
 }
 
 // Select runs a SELECT. Each of its scans reads when the engine gets to it; see SelectWhole.
@@ -94,20 +119,49 @@ func (r *Runner) Select(ctx context.Context, env plan.Env, sel *sqlfront.Select)
 // start runs a SELECT up to its first batch; m, which may be nil, notes what the engine reads.
 func (r *Runner) start(ctx context.Context, env *plan.Env, sel *sqlfront.Select, m *readSet) (Rows, error) {
 	state := r.Catalog.State()
-	b, err := r.bind(ctx, state, env, sel)
-	if err != nil {
-		return nil, err
+	p, err := r.prepare(ctx, state, env, sel)
+	var rows Rows
+	if p != nil && err == nil {
+		rows, err = r.openPrepared(ctx, state, env, p, m)
 	}
-	rows, err := r.open(ctx, state, env, b, m)
+	if rows == nil && err == nil {
+		rows, err = r.openRewritten(ctx, state, env, sel, p, m)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return begin(ctx, rows)
 }
 
+// openRewritten starts a statement that the binder refuses, or that reads large tables whole. In the second case p is
+// its plan, which runs after all if the rewriter cannot produce the same columns.
+func (r *Runner) openRewritten(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select, p *prepared, m *readSet) (Rows, error) {
+	b, err := r.bind(ctx, state, env, sel)
+	var rows Rows
+	if err == nil {
+		rows, err = r.open(ctx, state, env, b, m)
+	}
+	switch {
+	case p == nil:
+		return rows, err
+	case err == nil && sameTypes(rows.Schema(), p.shown.Schema):
+		return relabeled(rows, p.shown.Schema), nil
+	case err == nil:
+		rows.Release()
+	case b != nil && !dberr.Is(err, dberr.InvalidSQL) && !dberr.Is(err, dberr.Unsupported):
+		return nil, err
+	}
+	return r.openLocal(ctx, state, env, p, m)
+}
+
 // Describe returns the schema of a SELECT's result without running it.
 func (r *Runner) Describe(ctx context.Context, env plan.Env, sel *sqlfront.Select) (*arrow.Schema, error) {
 	state := r.Catalog.State()
+	if p, err := r.prepare(ctx, state, &env, sel); err != nil {
+		return nil, err
+	} else if p != nil {
+		return p.shown.Schema, nil
+	}
 	b, err := r.bind(ctx, state, &env, sel)
 	if err != nil {
 		return nil, err

@@ -1,8 +1,5 @@
 package exec
 
-// A plan arrives that one scan answers, as that of the newest rows of a table. This file addresses the scan to the partition's shard and
-// passes on what storageclient receives: batches, or for a Flight stream the messages as they are.
-
 import (
 	"context"
 	"errors"
@@ -20,6 +17,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
+
+// A plan arrives that one scan answers, as that of the newest rows of a table. This file addresses the scan to the partition's shard and
+// passes on what storageclient receives: batches, or for a Flight stream the messages as they are.
 
 // fastSchema is the schema of a fast plan's result.
 func fastSchema(b *plan.Bound) (*arrow.Schema, error) {
@@ -116,6 +116,7 @@ type Sender interface {
 // SelectFlight runs a SELECT and sends its result as a Flight stream. What the storage role answers
 // alone is passed on message by message, without decoding it.
 func (r *Runner) SelectFlight(ctx context.Context, env plan.Env, sel *sqlfront.Select, to Sender) error {
+	env.Streamed = true
 	sent, err := r.passThrough(ctx, env, sel, to)
 	if sent || err != nil {
 		return err
@@ -155,9 +156,12 @@ func SendRows(ctx context.Context, rows Rows, to Sender) error {
 // is false when the statement is not such a scan.
 func (r *Runner) passThrough(ctx context.Context, env plan.Env, sel *sqlfront.Select, to Sender) (sent bool, err error) {
 	state := r.Catalog.State()
+	if p, err := r.prepare(ctx, state, &env, sel); err != nil || p != nil && (!p.bulk || r.Force == ForceRows) {
+		return false, err
+	}
 	b, err := r.bind(ctx, state, &env, sel)
 	if err != nil || b.Kind != plan.FastScan || b.Scans[0].Empty {
-		return false, err
+		return false, nil // Select reports an error
 	}
 	schema, err := fastSchema(b)
 	if err != nil || rowbatch.HasPadded(schema) {

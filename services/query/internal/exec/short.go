@@ -1,142 +1,112 @@
 package exec
 
-// Most reads of an application are short: the newest rows of a conversation, a row by its key, how many are unread. One call to storage answers them in
-// the caller's goroutine, with the rows already in the form that the client reads.
-
 import (
+	"cmp"
 	"context"
-	"sync/atomic"
+	"errors"
 
-	"github.com/apache/arrow-go/v18/arrow/memory"
-
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
-	"github.com/kalamdb/kalamdb-go/internal/rowform"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
+// Most reads of an application are short. One call to the storage role answers them in the caller's goroutine, with the
+// rows already in the form that the client reads.
+
 // ArrowForm asks for a whole Arrow IPC stream.
 var ArrowForm = &storagev1.RowForm{Format: storagev1.RowFormat_ROW_FORMAT_ARROW}
 
-// Read is a SELECT that one short scan answers, as far as it is the same for all accounts that send its text. It stays good for as long as its table does.
-type Read struct {
-	plan *plan.Plan
-	// constants is set when there is nothing to read.
-	constants *constants
-	// state is the last one in which the table was found unchanged.
-	state atomic.Pointer[catalogview.State]
-}
+// shortStepsMax bounds the work of a short plan without tables.
+const shortStepsMax = 8 * builtin.CheckpointSteps
 
-// Short runs a SELECT that one short scan answers, and returns its rows in a form. They are nil when it takes more than that: Select runs it then.
-// The Read is nil when it is for these values of the parameters only.
+var errLong = dberr.New(dberr.LimitExceeded, "the statement is too long for one message")
+
+// Read is a SELECT that was short when it last ran. It is the same for all accounts.
+type Read = prepared
+
+// Short runs a SELECT and returns its rows in a form. They are nil if it is not short; Select runs it then.
 func (r *Runner) Short(ctx context.Context, env *plan.Env, sel *sqlfront.Select, form *storagev1.RowForm) (*storagev1.ReadResponse, *Read, error) {
 	if env.Transaction != nil {
 		return nil, nil, nil
 	}
 	state := r.Catalog.State()
-	p, err := r.plan(state, env, sel)
-	if err != nil {
+	p, err := r.prepare(ctx, state, env, sel)
+	if p == nil || err != nil {
 		return nil, nil, err
 	}
-	if p.Kind == plan.Engine {
-		c, err := r.constant(ctx, env, sel)
-		if err != nil || c == nil {
-			return nil, nil, err
-		}
-		resp, err := c.as(form)
-		if err != nil || len(c.row) > constantBytesMax {
-			return resp, nil, err
-		}
-		return resp, &Read{constants: c}, nil
-	}
 	resp, err := r.readShort(ctx, state, env, p, form)
-	if resp == nil || p.Once {
-		return resp, nil, err
-	}
-	read := &Read{plan: p}
-	read.state.Store(state)
-	return resp, read, nil
+	return resp, p, err
 }
 
-// Again runs a short read that has run before. Its rows are nil when the table has changed, or the caller may not read it: Short finds out then.
-func (r *Runner) Again(ctx context.Context, env *plan.Env, read *Read, form *storagev1.RowForm) (*storagev1.ReadResponse, error) {
-	if read.constants != nil {
-		if access.Can(env.Identity.Role, access.UseOwnRows) != nil {
-			return nil, nil
-		}
-		return read.constants.as(form)
-	}
-	state, table := r.Catalog.State(), read.plan.Scans[0].Table
-	if read.state.Load() != state {
-		if !read.plan.Current(state) {
-			return nil, nil
-		}
-		read.state.Store(state)
-	}
-	if access.Read(env.Identity, table) != nil {
+// Again runs a short read that has run before. Its rows are nil if a table has changed; Short finds out what then.
+func (r *Runner) Again(ctx context.Context, env *plan.Env, p *Read, form *storagev1.RowForm) (*storagev1.ReadResponse, error) {
+	state := r.Catalog.State()
+	if !p.current(state) {
 		return nil, nil
 	}
-	return r.readShort(ctx, state, env, read.plan, form)
+	if err := cmp.Or(access.Can(env.Identity.Role, access.UseOwnRows), p.authorize(env)); err != nil {
+		return nil, err
+	}
+	return r.readShort(ctx, state, env, p, form)
 }
 
-func (r *Runner) readShort(ctx context.Context, state *catalogview.State, env *plan.Env, p *plan.Plan, form *storagev1.RowForm) (*storagev1.ReadResponse, error) {
-	b, err := r.bindPlan(ctx, env, p)
-	if err != nil || b.Scans[0].Empty || env.Consistency == storagev1.Consistency_CONSISTENCY_STALE { // which any replica answers
-		return nil, err
+func (r *Runner) readShort(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, form *storagev1.RowForm) (resp *storagev1.ReadResponse, err error) {
+	if form.GetFormat() == storagev1.RowFormat_ROW_FORMAT_POSTGRES && !p.formable || env.Consistency == storagev1.Consistency_CONSISTENCY_STALE {
+		return nil, nil // any replica may serve a stale read, and only streams look for one
 	}
-	s, counts := &b.Scans[0], b.Kind == plan.FastCount
-	reqs, err := requests(s, s.IDs, state, env)
-	if err != nil || len(reqs) != 1 || reqs[0].GetAllUsers() {
-		return nil, err
-	}
-	if _, err := fastSchema(b); err != nil {
-		return nil, err
-	}
-	req := &storagev1.ReadRequest{Scan: reqs[0]}
-	if !counts {
-		req.Form = b.Shown.Form(form)
-	}
-	resp, err := r.Storage.Read(ctx, req)
-	if dberr.Is(err, dberr.Unsupported) { // by a node of a former version, or whatever else Select finds out
-		return nil, nil
-	}
-	if err != nil || resp.GetLarge() {
-		return nil, err
-	}
-	if counts {
-		if resp.Rows, err = countedAs(&b.Shown, int64(resp.GetRowCount()), form); err != nil {
-			return nil, err
+	if len(p.Tables) == 0 && !p.needsSession {
+		guarded(&err, func() error {
+			resp, err = r.computeShort(ctx, state, env, p, form)
+			return err
+		})
+	} else {
+		var req *storagev1.PlanRequest
+		if req, err = r.planRequest(ctx, state, env, p); req != nil {
+			resp, _, err = r.readBeside(ctx, req, p.shown.Form(form))
 		}
-		resp.RowCount = 1
 	}
-	resp.Rows = b.Shown.With(resp.GetRows(), form)
-	return resp, nil
+	if resp != nil {
+		resp.Rows = p.shown.With(resp.GetRows(), form)
+	}
+	return resp, err
 }
 
-// countedAs is the one row that count(*) gives, in a form.
-func countedAs(shown *plan.Shown, n int64, form *storagev1.RowForm) ([]byte, error) {
-	if form.GetFormat() == storagev1.RowFormat_ROW_FORMAT_ARROW {
-		batch := counted(shown.Schema, n)
-		defer batch.Release()
-		return rowbatch.EncodeMessage(batch, memory.DefaultAllocator)
+func shortCheckpoint(steps int64) error {
+	if steps > shortStepsMax {
+		return errLong
 	}
-	return written(shown, []catalog.Type{{Kind: catalog.BigInt}}, []datum.Datum{datum.Int(n)}, form)
+	return nil
 }
 
-// written is one row that storage has no part in, in a form.
-func written(shown *plan.Shown, types []catalog.Type, row []datum.Datum, form *storagev1.RowForm) ([]byte, error) {
-	w, err := rowform.New(shown.Form(form), types)
-	if err == nil {
-		err = w.Append(row)
-	}
+// computeShort runs a plan that reads no table.
+func (r *Runner) computeShort(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, form *storagev1.RowForm) (*storagev1.ReadResponse, error) {
+	x, err := r.startLocal(state, env, p)
 	if err != nil {
 		return nil, err
 	}
-	return w.Finish(), nil
+	defer x.end()
+	out, err := p.layout.NewShort(p.shown.Form(form))
+	if err != nil {
+		return nil, err
+	}
+	defer out.Release()
+	err = x.start(ctx, shortCheckpoint)
+	for fits := true; fits && err == nil; {
+		var row []datum.Datum
+		var more bool
+		if row, more, err = x.Next(); more {
+			fits, err = out.Add(row)
+		} else if err == nil {
+			return out.Response()
+		}
+	}
+	if errors.Is(err, errLong) {
+		err = nil
+	}
+	return nil, err
 }

@@ -46,6 +46,8 @@ type Env struct {
 	MaxStalenessMS uint32
 	// Transaction is the one the statement belongs to; nil when it stands alone.
 	Transaction *transaction.Transaction
+	// Streamed says that the result is expected to be too large for one message.
+	Streamed bool
 	// Declared: a star stands for the declared columns, without the system columns.
 	Declared bool
 	// Settings are those of the client's connection, for functions that ask for them.

@@ -1,0 +1,126 @@
+package exec
+
+import (
+	"context"
+	"math"
+
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/partition"
+	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
+	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
+)
+
+// A plan runs beside its rows when one storage node has them all. Otherwise it runs here and reads scans (local.go).
+
+// planRequest addresses a plan to the storage role; nil if it has to run here.
+func (r *Runner) planRequest(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared) (*storagev1.PlanRequest, error) {
+	if p.encoded == nil || env.Transaction != nil {
+		return nil, nil
+	}
+	req := &storagev1.PlanRequest{Identity: catalog.IdentityToProto(env.Identity), PlanId: p.id, Plan: p.encoded, Namespace: env.Namespace,
+		NowUs: env.NowUS, CatalogVersion: state.Version, Consistency: env.Consistency, MaxStalenessMs: env.MaxStalenessMS,
+		Analytic: p.bulk && r.Force != ForceRows, Tables: make([]*storagev1.PlanTable, len(p.Tables))}
+	for _, d := range env.Params {
+		req.Params = datum.Append(req.Params, d)
+	}
+	for i, t := range p.Tables {
+		var err error
+		if req.Tables[i], err = r.planTable(ctx, state, env, t.Stored, p.scans[i]); req.Tables[i] == nil {
+			return nil, err
+		}
+	}
+	return req, nil
+}
+
+// planTable finds the partition that a scan reads, and the caller's policies; nil if it reads several partitions.
+func (r *Runner) planTable(ctx context.Context, state *catalogview.State, env *plan.Env, t *catalog.Table, scan *tree.Node) (*storagev1.PlanTable, error) {
+	var known *exprv1.Expr
+	guarded := t.Guards(env.Identity.Role)
+	if scan != nil && (guarded || t.Partitioned()) {
+		known = fixedFilter(ctx, env, scan.Scan)
+	}
+	var place partition.Place
+	if t.Partitioned() {
+		chosen, all, err := partition.Matching(t, known)
+		if err != nil || all || len(chosen) != 1 {
+			return nil, err
+		}
+		place = partition.At(state.Shards, t, chosen[0])
+	} else {
+		place = partition.Home(state.Shards, t, env.Identity.UserID)
+	}
+	out := &storagev1.PlanTable{Shard: place.Shard, UserId: place.Owner, Policies: true}
+	if guarded {
+		seen, err := r.Policies.Seen(ctx, callerOf(env), t, known)
+		if err != nil {
+			return nil, err
+		}
+		out.Policy = seen.Filter
+	}
+	return out, nil
+}
+
+// readBeside runs a plan on a storage node in one call. large is set if the result or the work is too much for that.
+// Both results are zero if no single node can run it.
+func (r *Runner) readBeside(ctx context.Context, req *storagev1.PlanRequest, form *storagev1.RowForm) (resp *storagev1.ReadResponse, large bool, err error) {
+	req.Form = form
+	resp, err = r.Storage.RunPlan(ctx, req)
+	switch {
+	case dberr.Is(err, dberr.Unsupported):
+		return nil, false, nil
+	case err != nil || resp.GetLarge():
+		return nil, err == nil, err
+	}
+	return resp, false, nil
+}
+
+// openPrepared starts a plan. The rows are nil if the rewriter should run the statement in DuckDB instead.
+func (r *Runner) openPrepared(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, m *readSet) (Rows, error) {
+	req, err := r.planRequest(ctx, state, env, p)
+	if err != nil {
+		return nil, err
+	}
+	if req == nil {
+		if p.bulk && r.Force != ForceRows {
+			return nil, nil
+		}
+		return r.openLocal(ctx, state, env, p, m)
+	}
+	if !env.Streamed || req.GetAnalytic() {
+		resp, large, err := r.readBeside(ctx, req, ArrowForm)
+		switch {
+		case err != nil:
+			return nil, err
+		case resp != nil:
+			return r.decoded(p, resp)
+		case req.GetAnalytic():
+			return nil, nil
+		case !large:
+			return r.openLocal(ctx, state, env, p, m)
+		}
+	}
+	rows, err := r.Storage.StreamPlan(ctx, req)
+	if dberr.Is(err, dberr.Unsupported) {
+		return r.openLocal(ctx, state, env, p, m)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return relabeled(rows, p.shown.Schema), nil
+}
+
+// decoded is the result of a short plan as a stream.
+func (r *Runner) decoded(p *prepared, resp *storagev1.ReadResponse) (Rows, error) {
+	stream := p.shown.With(resp.GetRows(), ArrowForm)
+	_, batches, err := rowbatch.Decode(r.alloc, stream, math.MaxInt32)
+	if err != nil || len(batches) == 0 {
+		return &fixed{schema: p.shown.Schema}, err
+	}
+	return &fixed{schema: p.shown.Schema, batch: batches[0]}, nil
+}

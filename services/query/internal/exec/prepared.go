@@ -1,0 +1,191 @@
+package exec
+
+import (
+	"context"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/result"
+	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/optimize"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
+)
+
+// A SELECT is bound and optimized once for each text, namespace and kinds of parameters. The result is cached while its
+// tables and views stay the same.
+
+const (
+	// preparedMax bounds the cached plans; an application has some hundred texts.
+	preparedMax = 2048
+	// preparedTextMax and preparedSlotsMax keep large plans, which rarely run twice, out of the cache.
+	preparedTextMax  = 8 << 10
+	preparedSlotsMax = 2048
+)
+
+// prepared is a plan with all that its executions share. It is safe for concurrent use.
+type prepared struct {
+	*bind.Query
+	// scans has the scan of each table; nil where the optimizer has removed it.
+	scans  []*tree.Node
+	layout *result.Layout
+	shown  plan.Shown
+	// formable says that package rowform can write the result. The gateway writes arrays and intervals itself.
+	formable bool
+	// needsSession says that a function asks about the session or the catalog.
+	needsSession bool
+	// bulk says that the plan reads a whole table, which DuckDB does faster if the table is large.
+	bulk bool
+	// encoded is the plan for storage nodes, and id its hash. Both are nil if it must run in the query role.
+	encoded, id []byte
+	// executions are idle *localExecution.
+	executions sync.Pool
+	// state is the last version of the catalog in which the plan was found current.
+	state atomic.Pointer[catalogview.State]
+}
+
+type preparedKey struct {
+	text, namespace, kinds string
+	staged, declared       bool
+}
+
+// prepare returns the plan of a SELECT and checks the caller's privileges. The plan is nil for a statement that the
+// binder leaves to the rewriter.
+func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*prepared, error) {
+	if r.Force == ForceDuckDB {
+		return nil, nil
+	}
+	kinds := make([]datum.Kind, len(env.Params))
+	key := preparedKey{text: sel.Text(), namespace: env.Namespace, staged: env.Staged(), declared: sel.Declared || env.Declared}
+	var name []byte
+	for i, d := range env.Params {
+		kinds[i], name = d.Kind(), append(name, byte(d.Kind()))
+	}
+	key.kinds = string(name)
+	p, ok := r.prepared.Get(key)
+	if !ok || !p.current(state) {
+		var err error
+		in := bind.Input{State: state, Systems: r.Systems, Namespace: env.Namespace, Identity: env.Identity, Params: kinds, Declared: key.declared}
+		if p, err = newPrepared(ctx, in, sel, optimize.Options{Staged: key.staged}); err != nil {
+			if r.Force == ForceRows || ctx.Err() != nil || dberr.Is(err, dberr.LimitExceeded) {
+				return nil, err
+			}
+			return nil, nil
+		}
+		if key.text != "" && len(key.text) <= preparedTextMax && p.Plan.Slots <= preparedSlotsMax {
+			r.prepared.Add(key, p)
+		}
+	}
+	return p, p.authorize(env)
+}
+
+func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, options optimize.Options) (*prepared, error) {
+	q, err := bind.Select(ctx, in, sel.Tree)
+	if err == nil {
+		err = optimize.Query(ctx, q, options)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &prepared{Query: q, scans: make([]*tree.Node, len(q.Tables))}
+	p.state.Store(in.State)
+	if err := p.shown.Once(p.describe); err != nil {
+		return nil, err
+	}
+	q.Plan.Walk(func(n *tree.Node) {
+		if n.Op == tree.TableScan {
+			p.scans[n.Scan.Table] = n
+		}
+	})
+	q.Plan.WalkExprs(func(e *tree.Expr) { p.needsSession = p.needsSession || e.Func != nil && e.Func.NeedsSession })
+	p.bulk = optimize.Bulk(q)
+	if p.needsSession || len(q.Tables) == 0 || slices.ContainsFunc(q.Tables, func(t *bind.Table) bool { return t.Stored == nil || t.AllUsers }) {
+		return p, nil
+	}
+	if p.encoded, err = q.Plan.Encode(); err != nil {
+		return nil, err
+	}
+	id := sha256.Sum256(p.encoded)
+	p.id = id[:]
+	return p, nil
+}
+
+// describe makes the schema of the result. A column that shows a table's column has its id and flags.
+func (p *prepared) describe() (*arrow.Schema, error) {
+	p.formable = true
+	var columns []catalog.Column
+	for i, c := range p.Columns {
+		column := p.Plan.Output[i].Type.ResultColumn(c.Name)
+		if c.Origin != nil {
+			column = *c.Origin
+			column.Name = c.Name
+		}
+		columns = append(columns, column)
+		p.formable = p.formable && (column.PostgresOID == 0 || p.Plan.Output[i].Type.Wide)
+	}
+	schema, err := rowbatch.ShownSchema(columns)
+	if err == nil {
+		p.layout, err = result.NewLayout(columns, memory.DefaultAllocator)
+	}
+	if err != nil {
+		return nil, err
+	}
+	fields := schema.Fields()
+	for i, c := range p.Columns {
+		if c.Origin == nil {
+			fields[i] = rowbatch.Computed(fields[i])
+		}
+	}
+	return arrow.NewSchema(fields, nil), nil
+}
+
+// current reports whether the tables and views are still those of the plan. A changed one is another value.
+func (p *prepared) current(state *catalogview.State) bool {
+	if p.state.Load() == state {
+		return true
+	}
+	for _, t := range p.Tables {
+		if t.Stored != nil && state.Tables[t.Stored.ID] != t.Stored {
+			return false
+		}
+	}
+	for _, v := range p.Views {
+		if state.Views[v.GetId()] != v {
+			return false
+		}
+	}
+	p.state.Store(state)
+	return true
+}
+
+func (p *prepared) authorize(env *plan.Env) (err error) {
+	for _, t := range p.Tables {
+		switch {
+		case t.System != nil:
+			err = systemtable.CanRead(env.Identity, t.System)
+		case !t.AllUsers:
+			err = access.Read(env.Identity, t.Stored)
+		case env.Transaction != nil:
+			err = transactional(env, &plan.Scan{Table: t.Stored, AllUsers: true})
+		default:
+			err = access.ReadAcrossUsers(env.Identity, t.Stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
