@@ -36,9 +36,9 @@ func (b *binder) resolve(name string, args []*tree.Expr, argNames []string) (*tr
 			all = append(all, c)
 		}
 	}
-	viable := slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return !c.accepts(false) })
-	if len(viable) == 0 {
-		viable = slices.DeleteFunc(all, func(c *candidate) bool { return !c.accepts(true) })
+	var viable []*candidate
+	for level := implicitCasts; level <= fallbackCasts && len(viable) == 0; level++ {
+		viable = slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return !c.accepts(level) })
 	}
 	if viable = best(viable, isOperator(name)); len(viable) != 1 {
 		return nil, b.noSuchFunction(name, args, len(viable) > 1)
@@ -98,13 +98,25 @@ func arrange(f *builtin.Function, args []*tree.Expr, argNames []string) *candida
 	return c
 }
 
-// accepts reports whether the arguments can be converted implicitly. With narrowing, an integer may also become a
-// narrower one: integer parameters are bigints whatever they meet, and released versions accept bigint columns.
-func (c *candidate) accepts(narrowing bool) bool {
+// leniency says which conversions a call may use. Each level includes the earlier ones, and is tried only if they match
+// no declaration.
+type leniency int
+
+const (
+	implicitCasts leniency = iota
+	// narrowingCasts lets an integer become a narrower one: integer parameters are bigints whatever they meet, and
+	// released versions accept bigint columns.
+	narrowingCasts
+	// fallbackCasts adds those that the declaration names in Function.Fallback.
+	fallbackCasts
+)
+
+// accepts reports whether the arguments can be converted to the declared types.
+func (c *candidate) accepts(level leniency) bool {
 	var elements []types.Type
 	for i, declared := range c.declared {
 		switch t := c.args[i].Type; {
-		case declared.Is(types.Any):
+		case declared.Is(types.Any), declared.Is(types.AnyNonArray) && !t.IsArray():
 		case declared.Is(types.AnyElement):
 			elements = append(elements, t)
 		case declared.Is(types.AnyArray) && t.IsArray():
@@ -113,7 +125,8 @@ func (c *candidate) accepts(narrowing bool) bool {
 			if !t.Is(types.Unknown) {
 				return false
 			}
-		case narrowing && isInteger(t) && isInteger(declared):
+		case level >= narrowingCasts && isInteger(t) && isInteger(declared):
+		case level >= fallbackCasts && c.f.Fallback != nil && c.f.Fallback(t, declared):
 		case !convertible(t, declared, builtin.Implicit):
 			return false
 		}
@@ -191,14 +204,14 @@ func (b *binder) apply(c *candidate) (e *tree.Expr, err error) {
 	var element types.Type // with the modifier that holds all polymorphic arguments
 	for i, declared := range c.declared {
 		switch {
-		case declared.Is(types.Any):
+		case declared.Is(types.Any), declared.Is(types.AnyNonArray):
 			e.Args[i], err = b.resolved(c.args[i])
 		case declared.Is(types.AnyElement):
 			e.Args[i], err = b.coerce(c.args[i], c.element, builtin.Implicit)
 		case declared.Is(types.AnyArray):
 			e.Args[i], err = b.coerce(c.args[i], types.ArrayOf(c.element), builtin.Implicit)
 		default:
-			e.Args[i], err = b.coerce(c.args[i], declared, builtin.Assignment)
+			e.Args[i], err = b.coerce(c.args[i], declared, builtin.Explicit) // accepts has chosen the casts
 		}
 		if e.Args[i] == nil && err == nil {
 			err = b.noSuchFunction(c.f.Name, c.args, false)
