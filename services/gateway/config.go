@@ -66,6 +66,7 @@ type RateLimit struct {
 	ServiceSubscriptionsMax int             `toml:"max_subscriptions_per_service" doc:"maximum open subscriptions of one account with the role service, dba or system; never lower than the limit for users"`
 	PGConnectionsMax        int             `toml:"max_pg_connections_per_user" doc:"maximum PostgreSQL connections of one user"`
 	ServicePGConnectionsMax int             `toml:"max_pg_connections_per_service" doc:"maximum PostgreSQL connections of one account with the role service, dba or system; never lower than the limit for users"`
+	PGSessionBytesMax       int             `toml:"max_pg_session_bytes" doc:"memory of one gateway for the cursors, unsent results and prepared statements of PostgreSQL connections; one account can use half of it, and one connection a quarter"`
 	LoginsPerIPPerSec       int             `toml:"max_auth_requests_per_ip_per_sec" env:"KALAMDB_RATE_LIMIT_AUTH_REQUESTS_PER_IP_PER_SEC" doc:"maximum login attempts per second from one IP address; 0 means no limit"`
 	SignUpsPerIPPerHour     int             `toml:"max_signups_per_ip_per_hour" doc:"maximum self sign-ups per hour from one IP address; 0 means no limit"`
 	SignUpsPerHour          int             `toml:"max_signups_per_hour" doc:"maximum self sign-ups per hour on one gateway; 0 means no limit"`
@@ -91,6 +92,8 @@ const (
 	// defaultPGConnectionsMax is a user's tools and scripts, each with a pool, defaultServicePGConnectionsMax a backend of many processes.
 	defaultPGConnectionsMax        = 200
 	defaultServicePGConnectionsMax = 10_000
+	// defaultPGSessionBytesMax lets one connection keep two results of the largest size (query.result_bytes_max).
+	defaultPGSessionBytesMax = 512 << 20
 	// defaultConnectionsPerIP and defaultRequestsPerIPPerSec are an office or a backend behind one address: all people of the one, all users of the other.
 	defaultConnectionsPerIP    = 5000
 	defaultRequestsPerIPPerSec = 10_000
@@ -172,6 +175,7 @@ func Defaults() Config {
 		RateLimit: RateLimit{QueriesPerSec: defaultQueriesPerSec, ServiceQueriesPerSec: defaultServiceQueriesPerSec, MessagesPerSec: defaultMessagesPerSec,
 			SubscriptionsMax: defaultSubscriptionsMax, ServiceSubscriptionsMax: defaultServiceSubscriptionsMax,
 			PGConnectionsMax: defaultPGConnectionsMax, ServicePGConnectionsMax: defaultServicePGConnectionsMax, LoginsPerIPPerSec: 20,
+			PGSessionBytesMax:   defaultPGSessionBytesMax,
 			SignUpsPerIPPerHour: defaultSignUpsPerIPPerHour, SignUpsPerHour: defaultSignUpsPerHour,
 			ConnectionsPerIP: defaultConnectionsPerIP, RequestsPerIPPerSec: defaultRequestsPerIPPerSec, BodyBytesMax: 10 << 20, BanFor: config.Duration(300 * time.Second)},
 		Security: Security{MessageBytesMax: defaultMessageBytes},
@@ -221,6 +225,9 @@ func (c Config) withDefaults() (Config, error) {
 func (r RateLimit) withDefaults() RateLimit {
 	r.SubscriptionsMax, r.ServiceSubscriptionsMax = slots(r.SubscriptionsMax, defaultSubscriptionsMax, r.ServiceSubscriptionsMax, defaultServiceSubscriptionsMax)
 	r.PGConnectionsMax, r.ServicePGConnectionsMax = slots(r.PGConnectionsMax, defaultPGConnectionsMax, r.ServicePGConnectionsMax, defaultServicePGConnectionsMax)
+	if r.PGSessionBytesMax <= 0 {
+		r.PGSessionBytesMax = defaultPGSessionBytesMax
+	}
 	if r.QueriesPerSec == 0 {
 		r.ServiceQueriesPerSec = 0
 	} else if r.ServiceQueriesPerSec > 0 {

@@ -30,7 +30,8 @@ func (g *Gateway) listenPG(ctx context.Context) error {
 	connections := limit.NewSlots("connections of one user by PostgreSQL's protocol (rate_limit.max_pg_connections_per_user)", r.PGConnectionsMax).
 		OfServices("connections of one service account by PostgreSQL's protocol (rate_limit.max_pg_connections_per_service)", r.ServicePGConnectionsMax)
 	g.pg = pgwire.New(pgwire.Config{Auth: g.auth, Query: g.query, Follower: g.calls, Catalog: g.router.View(), Guard: g.guard, PerUser: g.perUser, Connections: connections,
-		Certificate: certificate, MessageBytesMax: g.cfg.Security.MessageBytesMax, Logger: g.cfg.Logger, Observe: g.metrics.observePG}, listeners...)
+		Certificate: certificate, MessageBytesMax: g.cfg.Security.MessageBytesMax, SessionBytesMax: r.PGSessionBytesMax,
+		Logger: g.cfg.Logger, Observe: g.metrics.observePG}, listeners...)
 	return g.metrics.countPG(g.pg.Connections)
 }
 

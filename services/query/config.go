@@ -59,6 +59,7 @@ type Config struct {
 	ResultBytesMax       int             `toml:"result_bytes_max" doc:"maximum bytes that one request returns unless it is streamed; a larger result is an error"`
 	StatementsMax        int             `toml:"statements_max" doc:"maximum number of requests that run concurrently"`
 	StatementsWaitingMax int             `toml:"statements_waiting_max" doc:"maximum number of queued requests; further requests are rejected"`
+	StalledResultsMax    int             `toml:"stalled_results_max" doc:"maximum number of streamed results whose clients have stopped reading; beyond it, the oldest one of the account that has the most fails; keep it below engine_connections"`
 	SQLBytesMax          int             `toml:"sql_bytes_max" doc:"maximum bytes of SQL text in one request"`
 	Engine               string          `toml:"engine" doc:"engine that runs queries: auto, or for diagnosis rows (the row executor only) or duckdb (DuckDB only)"`
 	StatementMemoryBytes int64           `toml:"statement_memory_bytes" doc:"memory that one statement may use on a query node for sorting, hashing and computed values; one account may use twice as much, and all accounts four times as much"`
@@ -104,6 +105,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.StatementMemoryBytes = cmp.Or(c.StatementMemoryBytes, defaultStatementMemoryBytes)
 	c.EngineThreads = cmp.Or(c.EngineThreads, defaultEngineThreads)
 	c.EngineConnections = cmp.Or(c.EngineConnections, defaultEngineConnections)
+	c.StalledResultsMax = cmp.Or(c.StalledResultsMax, max(1, c.EngineConnections*3/4)) // A stalled result may hold one of them.
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -116,7 +118,8 @@ func (c Config) withDefaults() (Config, error) {
 	if !slices.Contains([]exec.Force{exec.ForceNone, exec.ForceRows, exec.ForceDuckDB}, exec.Force(c.Engine)) {
 		return c, dberr.New(dberr.InvalidArgument, "query.engine is %q; it must be auto, rows or duckdb", c.Engine)
 	}
-	if c.StatementMemoryBytes < 0 || c.StatementTimeout < 0 || c.TransactionTimeout < 0 || c.ResultBytesMax < 0 || c.StatementsMax < 0 || c.StatementsWaitingMax < 0 || c.SQLBytesMax < 0 {
+	if c.StatementMemoryBytes < 0 || c.StatementTimeout < 0 || c.TransactionTimeout < 0 || c.ResultBytesMax < 0 || c.StatementsMax < 0 || c.StatementsWaitingMax < 0 || c.SQLBytesMax < 0 ||
+		c.StalledResultsMax < 0 {
 		return c, dberr.New(dberr.InvalidArgument, "the limits of the query role may not be negative")
 	}
 	return c, nil

@@ -33,6 +33,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/maintenance"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/pgcatalog"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/session"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/statement"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
@@ -61,6 +62,7 @@ type Query struct {
 	metrics       *metrics
 	tables        *systemtable.Tables
 	executor      *statement.Executor
+	sessions      *session.Service
 	subscriptions *subscriptionplan.Planner
 	streams       *dml.RowStreams
 	topics        *topics.Topics
@@ -121,7 +123,7 @@ func (q *Query) build() error {
 			return err
 		}
 	}
-	q.gate = admission.New(q.cfg.StatementsMax, q.cfg.StatementsWaitingMax)
+	q.gate = admission.New(q.cfg.StatementsMax, q.cfg.StatementsWaitingMax, q.cfg.StalledResultsMax)
 	if q.metrics, err = newMetrics(q.cfg.Metrics, q.gate, q.long); err != nil {
 		return err
 	}
@@ -142,7 +144,8 @@ func (q *Query) build() error {
 	}
 	q.subscriptions = q.executor.Subscriptions
 	q.streams = &dml.RowStreams{Catalog: q.view, Storage: p.client, Policies: q.executor.Runner.Policies, Long: q.long, Audit: q.audit}
-	return nil
+	q.sessions, err = session.New(session.Config{Catalog: q.view, Limits: q.executor.Limits.Parse, Describe: (&service{q: q}).Describe})
+	return err
 }
 
 // parts are what all executors share.
@@ -193,6 +196,7 @@ func (q *Query) serve() error {
 	}
 	q.server = server
 	queryv1.RegisterQueryServiceServer(server.Registrar(), &service{q: q})
+	queryv1.RegisterSessionServiceServer(server.Registrar(), q.sessions)
 	flightv1.RegisterFlightServiceServer(server.Registrar(), &flightService{q: q})
 	server.Serve()
 	return nil

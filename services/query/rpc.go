@@ -2,6 +2,7 @@ package query
 
 import (
 	"context"
+	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/flight"
@@ -15,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/router"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/session"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/statement"
 )
@@ -27,16 +29,48 @@ type service struct {
 
 // Execute runs one or several statements.
 func (s *service) Execute(ctx context.Context, req *queryv1.ExecuteRequest) (*queryv1.ExecuteResponse, error) {
-	resp, err := s.q.executor.Execute(ctx, req)
+	resp, err := s.checked(ctx, s.q.executor, req, s.q.executor.Execute)
 	if resp != nil {
 		resp.Leader = s.q.router.Leads(s.q.router.UserShard(router.RowsOf(req)))
 	}
 	return resp, err
 }
 
+// checked runs a request, unless it is a prepared statement whose result columns have changed.
+func (s *service) checked(ctx context.Context, e *statement.Executor, req *queryv1.ExecuteRequest, run statement.Run) (*queryv1.ExecuteResponse, error) {
+	if req.GetShape() == nil {
+		return run(ctx, req)
+	}
+	if e != s.q.executor { // The transaction has run DDL.
+		describe := func(ctx context.Context, req *queryv1.DescribeRequest) (*queryv1.DescribeResponse, error) {
+			return s.describe(ctx, e, req)
+		}
+		if err := session.VerifyWith(ctx, describe, req); err != nil {
+			return nil, err
+		}
+		return run(ctx, req)
+	}
+	version, err := s.q.sessions.Verify(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := run(ctx, req)
+	if err != nil || s.q.sessions.Verified(version) {
+		return resp, err
+	}
+	if _, err = s.q.sessions.Verify(ctx, req); err == nil {
+		return resp, nil
+	}
+	if results := resp.GetResults(); len(results) > 0 && results[0].GetPosition() != 0 {
+		return nil, dberr.New(dberr.ResultLost, "the statement is committed, but the table changed meanwhile, so its result cannot be shown: "+
+			"do not retry it, read the rows again: %w", err)
+	}
+	return nil, err
+}
+
 // Transact runs the statements of one transaction as they come.
 func (s *service) Transact(stream grpc.BidiStreamingServer[queryv1.TransactRequest, queryv1.TransactResponse]) error {
-	return s.q.executor.Transact(stream, s.describe)
+	return s.q.executor.Transact(stream, s.describe, s.checked)
 }
 
 // WriteStream writes batches of rows.
@@ -67,7 +101,8 @@ func (s *service) prepare(ctx context.Context, e *statement.Executor, t *queryv1
 	if err != nil {
 		return nil, err
 	}
-	resp := &queryv1.DescribeResponse{Command: p.Command, Params: uint32(len(p.Params)), Subscription: p.Schema == nil, Copy: p.Copy}
+	resp := &queryv1.DescribeResponse{Command: p.Command, Params: uint32(len(p.Params)), Subscription: p.Schema == nil, Copy: p.Copy,
+		Shape: session.ShapeOf(t, p.Schema, p.Returning)}
 	for _, t := range p.Params {
 		resp.ParamTypes = append(resp.ParamTypes, catalog.TypeToProto(t))
 	}
@@ -148,5 +183,34 @@ func (s *flightService) DoGet(ticket *flight.Ticket, stream flight.FlightService
 	if err := proto.Unmarshal(ticket.GetTicket(), &t); err != nil {
 		return dberr.New(dberr.InvalidArgument, "the ticket is malformed: %w", err)
 	}
-	return s.q.executor.Stream(stream.Context(), &t, stream)
+	if t.GetShape() == nil {
+		return s.q.executor.Stream(stream.Context(), &t, stream)
+	}
+	version, err := s.q.sessions.Verify(stream.Context(), &t)
+	if err != nil {
+		return err
+	}
+	return s.q.executor.Stream(stream.Context(), &t, &verifyingStream{FlightService_DoGetServer: stream, verify: sync.OnceValue(func() (err error) {
+		if !s.q.sessions.Verified(version) {
+			_, err = s.q.sessions.Verify(stream.Context(), &t)
+		}
+		return err
+	})})
+}
+
+// verifyingStream checks the shape of a result again before its first message, when the statement has been planned.
+type verifyingStream struct {
+	flight.FlightService_DoGetServer
+	verify func() error
+}
+
+// Send implements the stream.
+func (v *verifyingStream) Send(data *flight.FlightData) error { return v.SendMsg(data) }
+
+// SendMsg implements the stream.
+func (v *verifyingStream) SendMsg(m any) error {
+	if err := v.verify(); err != nil {
+		return err
+	}
+	return v.FlightService_DoGetServer.SendMsg(m)
 }

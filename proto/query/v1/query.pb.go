@@ -789,7 +789,9 @@ type ExecuteRequest struct {
 	// begins the next transaction.
 	Together bool `protobuf:"varint,20,opt,name=together,proto3" json:"together,omitempty"`
 	// The statement is an UPDATE of one row by a writer who gives signs of life: see storage.v1.Lease.
-	Lease         *RowLease `protobuf:"bytes,30,opt,name=lease,proto3" json:"lease,omitempty"`
+	Lease *RowLease `protobuf:"bytes,30,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The statement was prepared, and fails if its result columns are no longer those that the client knows.
+	Shape         *ResultShape `protobuf:"bytes,31,opt,name=shape,proto3" json:"shape,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -943,6 +945,68 @@ func (x *ExecuteRequest) GetLease() *RowLease {
 	return nil
 }
 
+func (x *ExecuteRequest) GetShape() *ResultShape {
+	if x != nil {
+		return x.Shape
+	}
+	return nil
+}
+
+// ResultShape identifies the result columns of a prepared statement. Gateways return it as they received it.
+type ResultShape struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the text, the samples and the columns.
+	Digest []byte `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The parameters that the statement was described with.
+	Samples       []*Param `protobuf:"bytes,2,rep,name=samples,proto3" json:"samples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResultShape) Reset() {
+	*x = ResultShape{}
+	mi := &file_query_v1_query_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResultShape) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResultShape) ProtoMessage() {}
+
+func (x *ResultShape) ProtoReflect() protoreflect.Message {
+	mi := &file_query_v1_query_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResultShape.ProtoReflect.Descriptor instead.
+func (*ResultShape) Descriptor() ([]byte, []int) {
+	return file_query_v1_query_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ResultShape) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *ResultShape) GetSamples() []*Param {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
 // RowLease names the status column of a row that is being written.
 type RowLease struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -956,7 +1020,7 @@ type RowLease struct {
 
 func (x *RowLease) Reset() {
 	*x = RowLease{}
-	mi := &file_query_v1_query_proto_msgTypes[10]
+	mi := &file_query_v1_query_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -968,7 +1032,7 @@ func (x *RowLease) String() string {
 func (*RowLease) ProtoMessage() {}
 
 func (x *RowLease) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[10]
+	mi := &file_query_v1_query_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -981,7 +1045,7 @@ func (x *RowLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowLease.ProtoReflect.Descriptor instead.
 func (*RowLease) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{10}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RowLease) GetColumn() string {
@@ -1022,7 +1086,7 @@ type ExecuteResponse struct {
 
 func (x *ExecuteResponse) Reset() {
 	*x = ExecuteResponse{}
-	mi := &file_query_v1_query_proto_msgTypes[11]
+	mi := &file_query_v1_query_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1098,7 @@ func (x *ExecuteResponse) String() string {
 func (*ExecuteResponse) ProtoMessage() {}
 
 func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[11]
+	mi := &file_query_v1_query_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1111,7 @@ func (x *ExecuteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecuteResponse.ProtoReflect.Descriptor instead.
 func (*ExecuteResponse) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{11}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExecuteResponse) GetResults() []*StatementResult {
@@ -1090,7 +1154,7 @@ type TransactRequest struct {
 
 func (x *TransactRequest) Reset() {
 	*x = TransactRequest{}
-	mi := &file_query_v1_query_proto_msgTypes[12]
+	mi := &file_query_v1_query_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1166,7 @@ func (x *TransactRequest) String() string {
 func (*TransactRequest) ProtoMessage() {}
 
 func (x *TransactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[12]
+	mi := &file_query_v1_query_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1179,7 @@ func (x *TransactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactRequest.ProtoReflect.Descriptor instead.
 func (*TransactRequest) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{12}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TransactRequest) GetRequest() *ExecuteRequest {
@@ -1144,7 +1208,7 @@ type TransactResponse struct {
 
 func (x *TransactResponse) Reset() {
 	*x = TransactResponse{}
-	mi := &file_query_v1_query_proto_msgTypes[13]
+	mi := &file_query_v1_query_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1220,7 @@ func (x *TransactResponse) String() string {
 func (*TransactResponse) ProtoMessage() {}
 
 func (x *TransactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[13]
+	mi := &file_query_v1_query_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1233,7 @@ func (x *TransactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactResponse.ProtoReflect.Descriptor instead.
 func (*TransactResponse) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{13}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TransactResponse) GetResponse() *ExecuteResponse {
@@ -1222,7 +1286,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_query_v1_query_proto_msgTypes[14]
+	mi := &file_query_v1_query_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1234,7 +1298,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[14]
+	mi := &file_query_v1_query_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1247,7 +1311,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{14}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StatementResult) GetArrowIpc() []byte {
@@ -1345,13 +1409,14 @@ type StatementTicket struct {
 	// As in ExecuteRequest.
 	Settings        map[string]string `protobuf:"bytes,12,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	DeclaredColumns bool              `protobuf:"varint,13,opt,name=declared_columns,json=declaredColumns,proto3" json:"declared_columns,omitempty"`
+	Shape           *ResultShape      `protobuf:"bytes,14,opt,name=shape,proto3" json:"shape,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatementTicket) Reset() {
 	*x = StatementTicket{}
-	mi := &file_query_v1_query_proto_msgTypes[15]
+	mi := &file_query_v1_query_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1428,7 @@ func (x *StatementTicket) String() string {
 func (*StatementTicket) ProtoMessage() {}
 
 func (x *StatementTicket) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[15]
+	mi := &file_query_v1_query_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1441,7 @@ func (x *StatementTicket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementTicket.ProtoReflect.Descriptor instead.
 func (*StatementTicket) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{15}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StatementTicket) GetIdentity() *v1.Identity {
@@ -1456,6 +1521,13 @@ func (x *StatementTicket) GetDeclaredColumns() bool {
 	return false
 }
 
+func (x *StatementTicket) GetShape() *ResultShape {
+	if x != nil {
+		return x.Shape
+	}
+	return nil
+}
+
 type DescribeRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Statement *StatementTicket       `protobuf:"bytes,1,opt,name=statement,proto3" json:"statement,omitempty"`
@@ -1467,7 +1539,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_query_v1_query_proto_msgTypes[16]
+	mi := &file_query_v1_query_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1551,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[16]
+	mi := &file_query_v1_query_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1564,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{16}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeRequest) GetStatement() *StatementTicket {
@@ -1524,14 +1596,16 @@ type DescribeResponse struct {
 	// The schema of the rows that RETURNING gives, in the form of schema_ipc. Only while preparing.
 	ReturningIpc []byte `protobuf:"bytes,6,opt,name=returning_ipc,json=returningIpc,proto3" json:"returning_ipc,omitempty"`
 	// For COPY: what its rows are. schema_ipc is empty then.
-	Copy          *CopyPlan `protobuf:"bytes,7,opt,name=copy,proto3" json:"copy,omitempty"`
+	Copy *CopyPlan `protobuf:"bytes,7,opt,name=copy,proto3" json:"copy,omitempty"`
+	// For ExecuteRequest.shape. Only while preparing, and only for a statement that returns rows.
+	Shape         *ResultShape `protobuf:"bytes,8,opt,name=shape,proto3" json:"shape,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
 	*x = DescribeResponse{}
-	mi := &file_query_v1_query_proto_msgTypes[17]
+	mi := &file_query_v1_query_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1617,7 @@ func (x *DescribeResponse) String() string {
 func (*DescribeResponse) ProtoMessage() {}
 
 func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[17]
+	mi := &file_query_v1_query_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1630,7 @@ func (x *DescribeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeResponse.ProtoReflect.Descriptor instead.
 func (*DescribeResponse) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{17}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DescribeResponse) GetSchemaIpc() []byte {
@@ -1608,6 +1682,13 @@ func (x *DescribeResponse) GetCopy() *CopyPlan {
 	return nil
 }
 
+func (x *DescribeResponse) GetShape() *ResultShape {
+	if x != nil {
+		return x.Shape
+	}
+	return nil
+}
+
 // CopyPlan is COPY … FROM STDIN or TO STDOUT. The gateway reads or writes the client's format.
 type CopyPlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1627,7 +1708,7 @@ type CopyPlan struct {
 
 func (x *CopyPlan) Reset() {
 	*x = CopyPlan{}
-	mi := &file_query_v1_query_proto_msgTypes[18]
+	mi := &file_query_v1_query_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1720,7 @@ func (x *CopyPlan) String() string {
 func (*CopyPlan) ProtoMessage() {}
 
 func (x *CopyPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[18]
+	mi := &file_query_v1_query_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1733,7 @@ func (x *CopyPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyPlan.ProtoReflect.Descriptor instead.
 func (*CopyPlan) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{18}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CopyPlan) GetFrom() bool {
@@ -1724,7 +1805,7 @@ type WriteStreamRequest struct {
 
 func (x *WriteStreamRequest) Reset() {
 	*x = WriteStreamRequest{}
-	mi := &file_query_v1_query_proto_msgTypes[19]
+	mi := &file_query_v1_query_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1817,7 @@ func (x *WriteStreamRequest) String() string {
 func (*WriteStreamRequest) ProtoMessage() {}
 
 func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[19]
+	mi := &file_query_v1_query_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1830,7 @@ func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamRequest.ProtoReflect.Descriptor instead.
 func (*WriteStreamRequest) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{19}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WriteStreamRequest) GetIdentity() *v1.Identity {
@@ -1832,7 +1913,7 @@ type RowSet struct {
 
 func (x *RowSet) Reset() {
 	*x = RowSet{}
-	mi := &file_query_v1_query_proto_msgTypes[20]
+	mi := &file_query_v1_query_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1925,7 @@ func (x *RowSet) String() string {
 func (*RowSet) ProtoMessage() {}
 
 func (x *RowSet) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[20]
+	mi := &file_query_v1_query_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1938,7 @@ func (x *RowSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowSet.ProtoReflect.Descriptor instead.
 func (*RowSet) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{20}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RowSet) GetColumns() []string {
@@ -1883,7 +1964,7 @@ type RowValues struct {
 
 func (x *RowValues) Reset() {
 	*x = RowValues{}
-	mi := &file_query_v1_query_proto_msgTypes[21]
+	mi := &file_query_v1_query_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +1976,7 @@ func (x *RowValues) String() string {
 func (*RowValues) ProtoMessage() {}
 
 func (x *RowValues) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[21]
+	mi := &file_query_v1_query_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +1989,7 @@ func (x *RowValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowValues.ProtoReflect.Descriptor instead.
 func (*RowValues) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{21}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RowValues) GetValues() []*Param {
@@ -1930,7 +2011,7 @@ type WriteStreamResponse struct {
 
 func (x *WriteStreamResponse) Reset() {
 	*x = WriteStreamResponse{}
-	mi := &file_query_v1_query_proto_msgTypes[22]
+	mi := &file_query_v1_query_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2023,7 @@ func (x *WriteStreamResponse) String() string {
 func (*WriteStreamResponse) ProtoMessage() {}
 
 func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[22]
+	mi := &file_query_v1_query_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2036,7 @@ func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamResponse.ProtoReflect.Descriptor instead.
 func (*WriteStreamResponse) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{22}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WriteStreamResponse) GetRows() uint64 {
@@ -1997,7 +2078,7 @@ type PlanSubscriptionRequest struct {
 
 func (x *PlanSubscriptionRequest) Reset() {
 	*x = PlanSubscriptionRequest{}
-	mi := &file_query_v1_query_proto_msgTypes[23]
+	mi := &file_query_v1_query_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2009,7 +2090,7 @@ func (x *PlanSubscriptionRequest) String() string {
 func (*PlanSubscriptionRequest) ProtoMessage() {}
 
 func (x *PlanSubscriptionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[23]
+	mi := &file_query_v1_query_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2022,7 +2103,7 @@ func (x *PlanSubscriptionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanSubscriptionRequest.ProtoReflect.Descriptor instead.
 func (*PlanSubscriptionRequest) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{23}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PlanSubscriptionRequest) GetIdentity() *v1.Identity {
@@ -2060,7 +2141,7 @@ type PlanSubscriptionResponse struct {
 
 func (x *PlanSubscriptionResponse) Reset() {
 	*x = PlanSubscriptionResponse{}
-	mi := &file_query_v1_query_proto_msgTypes[24]
+	mi := &file_query_v1_query_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2153,7 @@ func (x *PlanSubscriptionResponse) String() string {
 func (*PlanSubscriptionResponse) ProtoMessage() {}
 
 func (x *PlanSubscriptionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[24]
+	mi := &file_query_v1_query_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2166,7 @@ func (x *PlanSubscriptionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanSubscriptionResponse.ProtoReflect.Descriptor instead.
 func (*PlanSubscriptionResponse) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{24}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PlanSubscriptionResponse) GetPlan() *SubscriptionPlan {
@@ -2160,7 +2241,7 @@ type SubscriptionPlan struct {
 
 func (x *SubscriptionPlan) Reset() {
 	*x = SubscriptionPlan{}
-	mi := &file_query_v1_query_proto_msgTypes[25]
+	mi := &file_query_v1_query_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2253,7 @@ func (x *SubscriptionPlan) String() string {
 func (*SubscriptionPlan) ProtoMessage() {}
 
 func (x *SubscriptionPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[25]
+	mi := &file_query_v1_query_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2266,7 @@ func (x *SubscriptionPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionPlan.ProtoReflect.Descriptor instead.
 func (*SubscriptionPlan) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{25}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SubscriptionPlan) GetIdentity() *v1.Identity {
@@ -2319,7 +2400,7 @@ type Membership struct {
 
 func (x *Membership) Reset() {
 	*x = Membership{}
-	mi := &file_query_v1_query_proto_msgTypes[26]
+	mi := &file_query_v1_query_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2412,7 @@ func (x *Membership) String() string {
 func (*Membership) ProtoMessage() {}
 
 func (x *Membership) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[26]
+	mi := &file_query_v1_query_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2425,7 @@ func (x *Membership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Membership.ProtoReflect.Descriptor instead.
 func (*Membership) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{26}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Membership) GetTableId() uint32 {
@@ -2413,7 +2494,7 @@ type KeptResult struct {
 
 func (x *KeptResult) Reset() {
 	*x = KeptResult{}
-	mi := &file_query_v1_query_proto_msgTypes[27]
+	mi := &file_query_v1_query_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2506,7 @@ func (x *KeptResult) String() string {
 func (*KeptResult) ProtoMessage() {}
 
 func (x *KeptResult) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[27]
+	mi := &file_query_v1_query_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2519,7 @@ func (x *KeptResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptResult.ProtoReflect.Descriptor instead.
 func (*KeptResult) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{27}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KeptResult) GetFilter() *v12.Expr {
@@ -2479,7 +2560,7 @@ type ResultColumn struct {
 
 func (x *ResultColumn) Reset() {
 	*x = ResultColumn{}
-	mi := &file_query_v1_query_proto_msgTypes[28]
+	mi := &file_query_v1_query_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2572,7 @@ func (x *ResultColumn) String() string {
 func (*ResultColumn) ProtoMessage() {}
 
 func (x *ResultColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[28]
+	mi := &file_query_v1_query_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2585,7 @@ func (x *ResultColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResultColumn.ProtoReflect.Descriptor instead.
 func (*ResultColumn) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{28}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ResultColumn) GetName() string {
@@ -2563,7 +2644,7 @@ type FirstRows struct {
 
 func (x *FirstRows) Reset() {
 	*x = FirstRows{}
-	mi := &file_query_v1_query_proto_msgTypes[29]
+	mi := &file_query_v1_query_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2575,7 +2656,7 @@ func (x *FirstRows) String() string {
 func (*FirstRows) ProtoMessage() {}
 
 func (x *FirstRows) ProtoReflect() protoreflect.Message {
-	mi := &file_query_v1_query_proto_msgTypes[29]
+	mi := &file_query_v1_query_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2588,7 +2669,7 @@ func (x *FirstRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirstRows.ProtoReflect.Descriptor instead.
 func (*FirstRows) Descriptor() ([]byte, []int) {
-	return file_query_v1_query_proto_rawDescGZIP(), []int{29}
+	return file_query_v1_query_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FirstRows) GetColumnIds() []uint32 {
@@ -2655,7 +2736,7 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\x06binary\x18\x06 \x01(\fH\x00R\x06binary\x12'\n" +
 	"\x04form\x18\a \x01(\x0e2\x13.query.v1.ParamFormR\x04form\x12\x16\n" +
 	"\x06digits\x18\b \x01(\tR\x06digitsB\a\n" +
-	"\x05value\"\xd0\x05\n" +
+	"\x05value\"\xfd\x05\n" +
 	"\x0eExecuteRequest\x120\n" +
 	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x10\n" +
 	"\x03sql\x18\x02 \x01(\tR\x03sql\x12'\n" +
@@ -2677,10 +2758,14 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\x04form\x18\x0e \x01(\v2\x13.storage.v1.RowFormR\x04form\x12#\n" +
 	"\rany_statement\x18\x0f \x01(\bR\fanyStatement\x12\x1a\n" +
 	"\btogether\x18\x14 \x01(\bR\btogether\x12(\n" +
-	"\x05lease\x18\x1e \x01(\v2\x12.query.v1.RowLeaseR\x05lease\x1a;\n" +
+	"\x05lease\x18\x1e \x01(\v2\x12.query.v1.RowLeaseR\x05lease\x12+\n" +
+	"\x05shape\x18\x1f \x01(\v2\x15.query.v1.ResultShapeR\x05shape\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
+	"\vResultShape\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12)\n" +
+	"\asamples\x18\x02 \x03(\v2\x0f.query.v1.ParamR\asamples\"c\n" +
 	"\bRowLease\x12\x16\n" +
 	"\x06column\x18\x01 \x01(\tR\x06column\x12\x0e\n" +
 	"\x02ms\x18\x02 \x01(\rR\x02ms\x12/\n" +
@@ -2711,7 +2796,7 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\x11subscription_json\x18\t \x01(\tR\x10subscriptionJson\x12\x12\n" +
 	"\x04rows\x18\n" +
 	" \x01(\fR\x04rows\x12\x14\n" +
-	"\x05large\x18\v \x01(\bR\x05large\"\x88\x04\n" +
+	"\x05large\x18\v \x01(\bR\x05large\"\xb5\x04\n" +
 	"\x0fStatementTicket\x120\n" +
 	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x10\n" +
 	"\x03sql\x18\x02 \x01(\tR\x03sql\x12'\n" +
@@ -2724,13 +2809,14 @@ const file_query_v1_query_proto_rawDesc = "" +
 	" \x01(\bR\fsubscription\x12\x16\n" +
 	"\x06result\x18\v \x01(\fR\x06result\x12C\n" +
 	"\bsettings\x18\f \x03(\v2'.query.v1.StatementTicket.SettingsEntryR\bsettings\x12)\n" +
-	"\x10declared_columns\x18\r \x01(\bR\x0fdeclaredColumns\x1a;\n" +
+	"\x10declared_columns\x18\r \x01(\bR\x0fdeclaredColumns\x12+\n" +
+	"\x05shape\x18\x0e \x01(\v2\x15.query.v1.ResultShapeR\x05shape\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +
 	"\x0fDescribeRequest\x127\n" +
 	"\tstatement\x18\x01 \x01(\v2\x19.query.v1.StatementTicketR\tstatement\x12\x1c\n" +
-	"\tpreparing\x18\x02 \x01(\bR\tpreparing\"\x87\x02\n" +
+	"\tpreparing\x18\x02 \x01(\bR\tpreparing\"\xb4\x02\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"schema_ipc\x18\x01 \x01(\fR\tschemaIpc\x12\"\n" +
@@ -2740,7 +2826,8 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\vparam_types\x18\x05 \x03(\v2\x10.catalog.v1.TypeR\n" +
 	"paramTypes\x12#\n" +
 	"\rreturning_ipc\x18\x06 \x01(\fR\freturningIpc\x12&\n" +
-	"\x04copy\x18\a \x01(\v2\x12.query.v1.CopyPlanR\x04copy\"\xa1\x02\n" +
+	"\x04copy\x18\a \x01(\v2\x12.query.v1.CopyPlanR\x04copy\x12+\n" +
+	"\x05shape\x18\b \x01(\v2\x15.query.v1.ResultShapeR\x05shape\"\xa1\x02\n" +
 	"\bCopyPlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\bR\x04from\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -2871,7 +2958,7 @@ func file_query_v1_query_proto_rawDescGZIP() []byte {
 }
 
 var file_query_v1_query_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_query_v1_query_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_query_v1_query_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_query_v1_query_proto_goTypes = []any{
 	(ParamForm)(0),                   // 0: query.v1.ParamForm
 	(Aggregate)(0),                   // 1: query.v1.Aggregate
@@ -2885,120 +2972,125 @@ var file_query_v1_query_proto_goTypes = []any{
 	(*ReadSystemTableResponse)(nil),  // 9: query.v1.ReadSystemTableResponse
 	(*Param)(nil),                    // 10: query.v1.Param
 	(*ExecuteRequest)(nil),           // 11: query.v1.ExecuteRequest
-	(*RowLease)(nil),                 // 12: query.v1.RowLease
-	(*ExecuteResponse)(nil),          // 13: query.v1.ExecuteResponse
-	(*TransactRequest)(nil),          // 14: query.v1.TransactRequest
-	(*TransactResponse)(nil),         // 15: query.v1.TransactResponse
-	(*StatementResult)(nil),          // 16: query.v1.StatementResult
-	(*StatementTicket)(nil),          // 17: query.v1.StatementTicket
-	(*DescribeRequest)(nil),          // 18: query.v1.DescribeRequest
-	(*DescribeResponse)(nil),         // 19: query.v1.DescribeResponse
-	(*CopyPlan)(nil),                 // 20: query.v1.CopyPlan
-	(*WriteStreamRequest)(nil),       // 21: query.v1.WriteStreamRequest
-	(*RowSet)(nil),                   // 22: query.v1.RowSet
-	(*RowValues)(nil),                // 23: query.v1.RowValues
-	(*WriteStreamResponse)(nil),      // 24: query.v1.WriteStreamResponse
-	(*PlanSubscriptionRequest)(nil),  // 25: query.v1.PlanSubscriptionRequest
-	(*PlanSubscriptionResponse)(nil), // 26: query.v1.PlanSubscriptionResponse
-	(*SubscriptionPlan)(nil),         // 27: query.v1.SubscriptionPlan
-	(*Membership)(nil),               // 28: query.v1.Membership
-	(*KeptResult)(nil),               // 29: query.v1.KeptResult
-	(*ResultColumn)(nil),             // 30: query.v1.ResultColumn
-	(*FirstRows)(nil),                // 31: query.v1.FirstRows
-	nil,                              // 32: query.v1.ExecuteRequest.SettingsEntry
-	nil,                              // 33: query.v1.StatementTicket.SettingsEntry
-	nil,                              // 34: query.v1.CopyPlan.OptionsEntry
-	(*v1.Identity)(nil),              // 35: catalog.v1.Identity
-	(v11.TopicStart)(0),              // 36: storage.v1.TopicStart
-	(*v11.TopicMessage)(nil),         // 37: storage.v1.TopicMessage
-	(*v11.TopicAck)(nil),             // 38: storage.v1.TopicAck
-	(*v1.Table)(nil),                 // 39: catalog.v1.Table
-	(v11.Consistency)(0),             // 40: storage.v1.Consistency
-	(*v11.RowForm)(nil),              // 41: storage.v1.RowForm
-	(*v11.LeaseWriter)(nil),          // 42: storage.v1.LeaseWriter
-	(*v11.Error)(nil),                // 43: storage.v1.Error
-	(v11.Durability)(0),              // 44: storage.v1.Durability
-	(*v1.Type)(nil),                  // 45: catalog.v1.Type
-	(*v12.Expr)(nil),                 // 46: expr.v1.Expr
-	(*v12.OrderBy)(nil),              // 47: expr.v1.OrderBy
+	(*ResultShape)(nil),              // 12: query.v1.ResultShape
+	(*RowLease)(nil),                 // 13: query.v1.RowLease
+	(*ExecuteResponse)(nil),          // 14: query.v1.ExecuteResponse
+	(*TransactRequest)(nil),          // 15: query.v1.TransactRequest
+	(*TransactResponse)(nil),         // 16: query.v1.TransactResponse
+	(*StatementResult)(nil),          // 17: query.v1.StatementResult
+	(*StatementTicket)(nil),          // 18: query.v1.StatementTicket
+	(*DescribeRequest)(nil),          // 19: query.v1.DescribeRequest
+	(*DescribeResponse)(nil),         // 20: query.v1.DescribeResponse
+	(*CopyPlan)(nil),                 // 21: query.v1.CopyPlan
+	(*WriteStreamRequest)(nil),       // 22: query.v1.WriteStreamRequest
+	(*RowSet)(nil),                   // 23: query.v1.RowSet
+	(*RowValues)(nil),                // 24: query.v1.RowValues
+	(*WriteStreamResponse)(nil),      // 25: query.v1.WriteStreamResponse
+	(*PlanSubscriptionRequest)(nil),  // 26: query.v1.PlanSubscriptionRequest
+	(*PlanSubscriptionResponse)(nil), // 27: query.v1.PlanSubscriptionResponse
+	(*SubscriptionPlan)(nil),         // 28: query.v1.SubscriptionPlan
+	(*Membership)(nil),               // 29: query.v1.Membership
+	(*KeptResult)(nil),               // 30: query.v1.KeptResult
+	(*ResultColumn)(nil),             // 31: query.v1.ResultColumn
+	(*FirstRows)(nil),                // 32: query.v1.FirstRows
+	nil,                              // 33: query.v1.ExecuteRequest.SettingsEntry
+	nil,                              // 34: query.v1.StatementTicket.SettingsEntry
+	nil,                              // 35: query.v1.CopyPlan.OptionsEntry
+	(*v1.Identity)(nil),              // 36: catalog.v1.Identity
+	(v11.TopicStart)(0),              // 37: storage.v1.TopicStart
+	(*v11.TopicMessage)(nil),         // 38: storage.v1.TopicMessage
+	(*v11.TopicAck)(nil),             // 39: storage.v1.TopicAck
+	(*v1.Table)(nil),                 // 40: catalog.v1.Table
+	(v11.Consistency)(0),             // 41: storage.v1.Consistency
+	(*v11.RowForm)(nil),              // 42: storage.v1.RowForm
+	(*v11.LeaseWriter)(nil),          // 43: storage.v1.LeaseWriter
+	(*v11.Error)(nil),                // 44: storage.v1.Error
+	(v11.Durability)(0),              // 45: storage.v1.Durability
+	(*v1.Type)(nil),                  // 46: catalog.v1.Type
+	(*v12.Expr)(nil),                 // 47: expr.v1.Expr
+	(*v12.OrderBy)(nil),              // 48: expr.v1.OrderBy
 }
 var file_query_v1_query_proto_depIdxs = []int32{
-	35, // 0: query.v1.ConsumeRequest.identity:type_name -> catalog.v1.Identity
-	36, // 1: query.v1.ConsumeRequest.start:type_name -> storage.v1.TopicStart
-	37, // 2: query.v1.ConsumeResponse.messages:type_name -> storage.v1.TopicMessage
-	35, // 3: query.v1.AcknowledgeRequest.identity:type_name -> catalog.v1.Identity
-	38, // 4: query.v1.AcknowledgeRequest.ack:type_name -> storage.v1.TopicAck
-	35, // 5: query.v1.ReadSystemTableRequest.identity:type_name -> catalog.v1.Identity
-	39, // 6: query.v1.ReadSystemTableRequest.table:type_name -> catalog.v1.Table
+	36, // 0: query.v1.ConsumeRequest.identity:type_name -> catalog.v1.Identity
+	37, // 1: query.v1.ConsumeRequest.start:type_name -> storage.v1.TopicStart
+	38, // 2: query.v1.ConsumeResponse.messages:type_name -> storage.v1.TopicMessage
+	36, // 3: query.v1.AcknowledgeRequest.identity:type_name -> catalog.v1.Identity
+	39, // 4: query.v1.AcknowledgeRequest.ack:type_name -> storage.v1.TopicAck
+	36, // 5: query.v1.ReadSystemTableRequest.identity:type_name -> catalog.v1.Identity
+	40, // 6: query.v1.ReadSystemTableRequest.table:type_name -> catalog.v1.Table
 	0,  // 7: query.v1.Param.form:type_name -> query.v1.ParamForm
-	35, // 8: query.v1.ExecuteRequest.identity:type_name -> catalog.v1.Identity
+	36, // 8: query.v1.ExecuteRequest.identity:type_name -> catalog.v1.Identity
 	10, // 9: query.v1.ExecuteRequest.params:type_name -> query.v1.Param
-	40, // 10: query.v1.ExecuteRequest.consistency:type_name -> storage.v1.Consistency
-	32, // 11: query.v1.ExecuteRequest.settings:type_name -> query.v1.ExecuteRequest.SettingsEntry
-	41, // 12: query.v1.ExecuteRequest.form:type_name -> storage.v1.RowForm
-	12, // 13: query.v1.ExecuteRequest.lease:type_name -> query.v1.RowLease
-	42, // 14: query.v1.RowLease.writer:type_name -> storage.v1.LeaseWriter
-	16, // 15: query.v1.ExecuteResponse.results:type_name -> query.v1.StatementResult
-	43, // 16: query.v1.ExecuteResponse.error:type_name -> storage.v1.Error
-	11, // 17: query.v1.TransactRequest.request:type_name -> query.v1.ExecuteRequest
-	18, // 18: query.v1.TransactRequest.describe:type_name -> query.v1.DescribeRequest
-	13, // 19: query.v1.TransactResponse.response:type_name -> query.v1.ExecuteResponse
-	19, // 20: query.v1.TransactResponse.described:type_name -> query.v1.DescribeResponse
-	44, // 21: query.v1.StatementResult.durability:type_name -> storage.v1.Durability
-	35, // 22: query.v1.StatementTicket.identity:type_name -> catalog.v1.Identity
-	10, // 23: query.v1.StatementTicket.params:type_name -> query.v1.Param
-	40, // 24: query.v1.StatementTicket.consistency:type_name -> storage.v1.Consistency
-	33, // 25: query.v1.StatementTicket.settings:type_name -> query.v1.StatementTicket.SettingsEntry
-	17, // 26: query.v1.DescribeRequest.statement:type_name -> query.v1.StatementTicket
-	45, // 27: query.v1.DescribeResponse.param_types:type_name -> catalog.v1.Type
-	20, // 28: query.v1.DescribeResponse.copy:type_name -> query.v1.CopyPlan
-	45, // 29: query.v1.CopyPlan.types:type_name -> catalog.v1.Type
-	34, // 30: query.v1.CopyPlan.options:type_name -> query.v1.CopyPlan.OptionsEntry
-	35, // 31: query.v1.WriteStreamRequest.identity:type_name -> catalog.v1.Identity
-	22, // 32: query.v1.WriteStreamRequest.row_set:type_name -> query.v1.RowSet
-	23, // 33: query.v1.RowSet.rows:type_name -> query.v1.RowValues
-	10, // 34: query.v1.RowValues.values:type_name -> query.v1.Param
-	44, // 35: query.v1.WriteStreamResponse.durability:type_name -> storage.v1.Durability
-	43, // 36: query.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
-	35, // 37: query.v1.PlanSubscriptionRequest.identity:type_name -> catalog.v1.Identity
-	27, // 38: query.v1.PlanSubscriptionResponse.plan:type_name -> query.v1.SubscriptionPlan
-	35, // 39: query.v1.SubscriptionPlan.identity:type_name -> catalog.v1.Identity
-	46, // 40: query.v1.SubscriptionPlan.filter:type_name -> expr.v1.Expr
-	29, // 41: query.v1.SubscriptionPlan.result:type_name -> query.v1.KeptResult
-	39, // 42: query.v1.SubscriptionPlan.system_table:type_name -> catalog.v1.Table
-	28, // 43: query.v1.SubscriptionPlan.memberships:type_name -> query.v1.Membership
-	46, // 44: query.v1.Membership.filter:type_name -> expr.v1.Expr
-	46, // 45: query.v1.KeptResult.filter:type_name -> expr.v1.Expr
-	30, // 46: query.v1.KeptResult.columns:type_name -> query.v1.ResultColumn
-	31, // 47: query.v1.KeptResult.first:type_name -> query.v1.FirstRows
-	45, // 48: query.v1.ResultColumn.type:type_name -> catalog.v1.Type
-	1,  // 49: query.v1.ResultColumn.aggregate:type_name -> query.v1.Aggregate
-	46, // 50: query.v1.ResultColumn.argument:type_name -> expr.v1.Expr
-	46, // 51: query.v1.ResultColumn.filter:type_name -> expr.v1.Expr
-	47, // 52: query.v1.FirstRows.order:type_name -> expr.v1.OrderBy
-	11, // 53: query.v1.QueryService.Execute:input_type -> query.v1.ExecuteRequest
-	14, // 54: query.v1.QueryService.Transact:input_type -> query.v1.TransactRequest
-	21, // 55: query.v1.QueryService.WriteStream:input_type -> query.v1.WriteStreamRequest
-	18, // 56: query.v1.QueryService.Describe:input_type -> query.v1.DescribeRequest
-	25, // 57: query.v1.QueryService.PlanSubscription:input_type -> query.v1.PlanSubscriptionRequest
-	8,  // 58: query.v1.QueryService.ReadSystemTable:input_type -> query.v1.ReadSystemTableRequest
-	4,  // 59: query.v1.QueryService.Consume:input_type -> query.v1.ConsumeRequest
-	6,  // 60: query.v1.QueryService.Acknowledge:input_type -> query.v1.AcknowledgeRequest
-	2,  // 61: query.v1.QueryService.DetachName:input_type -> query.v1.DetachNameRequest
-	13, // 62: query.v1.QueryService.Execute:output_type -> query.v1.ExecuteResponse
-	15, // 63: query.v1.QueryService.Transact:output_type -> query.v1.TransactResponse
-	24, // 64: query.v1.QueryService.WriteStream:output_type -> query.v1.WriteStreamResponse
-	19, // 65: query.v1.QueryService.Describe:output_type -> query.v1.DescribeResponse
-	26, // 66: query.v1.QueryService.PlanSubscription:output_type -> query.v1.PlanSubscriptionResponse
-	9,  // 67: query.v1.QueryService.ReadSystemTable:output_type -> query.v1.ReadSystemTableResponse
-	5,  // 68: query.v1.QueryService.Consume:output_type -> query.v1.ConsumeResponse
-	7,  // 69: query.v1.QueryService.Acknowledge:output_type -> query.v1.AcknowledgeResponse
-	3,  // 70: query.v1.QueryService.DetachName:output_type -> query.v1.DetachNameResponse
-	62, // [62:71] is the sub-list for method output_type
-	53, // [53:62] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	41, // 10: query.v1.ExecuteRequest.consistency:type_name -> storage.v1.Consistency
+	33, // 11: query.v1.ExecuteRequest.settings:type_name -> query.v1.ExecuteRequest.SettingsEntry
+	42, // 12: query.v1.ExecuteRequest.form:type_name -> storage.v1.RowForm
+	13, // 13: query.v1.ExecuteRequest.lease:type_name -> query.v1.RowLease
+	12, // 14: query.v1.ExecuteRequest.shape:type_name -> query.v1.ResultShape
+	10, // 15: query.v1.ResultShape.samples:type_name -> query.v1.Param
+	43, // 16: query.v1.RowLease.writer:type_name -> storage.v1.LeaseWriter
+	17, // 17: query.v1.ExecuteResponse.results:type_name -> query.v1.StatementResult
+	44, // 18: query.v1.ExecuteResponse.error:type_name -> storage.v1.Error
+	11, // 19: query.v1.TransactRequest.request:type_name -> query.v1.ExecuteRequest
+	19, // 20: query.v1.TransactRequest.describe:type_name -> query.v1.DescribeRequest
+	14, // 21: query.v1.TransactResponse.response:type_name -> query.v1.ExecuteResponse
+	20, // 22: query.v1.TransactResponse.described:type_name -> query.v1.DescribeResponse
+	45, // 23: query.v1.StatementResult.durability:type_name -> storage.v1.Durability
+	36, // 24: query.v1.StatementTicket.identity:type_name -> catalog.v1.Identity
+	10, // 25: query.v1.StatementTicket.params:type_name -> query.v1.Param
+	41, // 26: query.v1.StatementTicket.consistency:type_name -> storage.v1.Consistency
+	34, // 27: query.v1.StatementTicket.settings:type_name -> query.v1.StatementTicket.SettingsEntry
+	12, // 28: query.v1.StatementTicket.shape:type_name -> query.v1.ResultShape
+	18, // 29: query.v1.DescribeRequest.statement:type_name -> query.v1.StatementTicket
+	46, // 30: query.v1.DescribeResponse.param_types:type_name -> catalog.v1.Type
+	21, // 31: query.v1.DescribeResponse.copy:type_name -> query.v1.CopyPlan
+	12, // 32: query.v1.DescribeResponse.shape:type_name -> query.v1.ResultShape
+	46, // 33: query.v1.CopyPlan.types:type_name -> catalog.v1.Type
+	35, // 34: query.v1.CopyPlan.options:type_name -> query.v1.CopyPlan.OptionsEntry
+	36, // 35: query.v1.WriteStreamRequest.identity:type_name -> catalog.v1.Identity
+	23, // 36: query.v1.WriteStreamRequest.row_set:type_name -> query.v1.RowSet
+	24, // 37: query.v1.RowSet.rows:type_name -> query.v1.RowValues
+	10, // 38: query.v1.RowValues.values:type_name -> query.v1.Param
+	45, // 39: query.v1.WriteStreamResponse.durability:type_name -> storage.v1.Durability
+	44, // 40: query.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
+	36, // 41: query.v1.PlanSubscriptionRequest.identity:type_name -> catalog.v1.Identity
+	28, // 42: query.v1.PlanSubscriptionResponse.plan:type_name -> query.v1.SubscriptionPlan
+	36, // 43: query.v1.SubscriptionPlan.identity:type_name -> catalog.v1.Identity
+	47, // 44: query.v1.SubscriptionPlan.filter:type_name -> expr.v1.Expr
+	30, // 45: query.v1.SubscriptionPlan.result:type_name -> query.v1.KeptResult
+	40, // 46: query.v1.SubscriptionPlan.system_table:type_name -> catalog.v1.Table
+	29, // 47: query.v1.SubscriptionPlan.memberships:type_name -> query.v1.Membership
+	47, // 48: query.v1.Membership.filter:type_name -> expr.v1.Expr
+	47, // 49: query.v1.KeptResult.filter:type_name -> expr.v1.Expr
+	31, // 50: query.v1.KeptResult.columns:type_name -> query.v1.ResultColumn
+	32, // 51: query.v1.KeptResult.first:type_name -> query.v1.FirstRows
+	46, // 52: query.v1.ResultColumn.type:type_name -> catalog.v1.Type
+	1,  // 53: query.v1.ResultColumn.aggregate:type_name -> query.v1.Aggregate
+	47, // 54: query.v1.ResultColumn.argument:type_name -> expr.v1.Expr
+	47, // 55: query.v1.ResultColumn.filter:type_name -> expr.v1.Expr
+	48, // 56: query.v1.FirstRows.order:type_name -> expr.v1.OrderBy
+	11, // 57: query.v1.QueryService.Execute:input_type -> query.v1.ExecuteRequest
+	15, // 58: query.v1.QueryService.Transact:input_type -> query.v1.TransactRequest
+	22, // 59: query.v1.QueryService.WriteStream:input_type -> query.v1.WriteStreamRequest
+	19, // 60: query.v1.QueryService.Describe:input_type -> query.v1.DescribeRequest
+	26, // 61: query.v1.QueryService.PlanSubscription:input_type -> query.v1.PlanSubscriptionRequest
+	8,  // 62: query.v1.QueryService.ReadSystemTable:input_type -> query.v1.ReadSystemTableRequest
+	4,  // 63: query.v1.QueryService.Consume:input_type -> query.v1.ConsumeRequest
+	6,  // 64: query.v1.QueryService.Acknowledge:input_type -> query.v1.AcknowledgeRequest
+	2,  // 65: query.v1.QueryService.DetachName:input_type -> query.v1.DetachNameRequest
+	14, // 66: query.v1.QueryService.Execute:output_type -> query.v1.ExecuteResponse
+	16, // 67: query.v1.QueryService.Transact:output_type -> query.v1.TransactResponse
+	25, // 68: query.v1.QueryService.WriteStream:output_type -> query.v1.WriteStreamResponse
+	20, // 69: query.v1.QueryService.Describe:output_type -> query.v1.DescribeResponse
+	27, // 70: query.v1.QueryService.PlanSubscription:output_type -> query.v1.PlanSubscriptionResponse
+	9,  // 71: query.v1.QueryService.ReadSystemTable:output_type -> query.v1.ReadSystemTableResponse
+	5,  // 72: query.v1.QueryService.Consume:output_type -> query.v1.ConsumeResponse
+	7,  // 73: query.v1.QueryService.Acknowledge:output_type -> query.v1.AcknowledgeResponse
+	3,  // 74: query.v1.QueryService.DetachName:output_type -> query.v1.DetachNameResponse
+	66, // [66:75] is the sub-list for method output_type
+	57, // [57:66] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_query_v1_query_proto_init() }
@@ -3015,18 +3107,18 @@ func file_query_v1_query_proto_init() {
 		(*Param_Text)(nil),
 		(*Param_Binary)(nil),
 	}
-	file_query_v1_query_proto_msgTypes[19].OneofWrappers = []any{
+	file_query_v1_query_proto_msgTypes[20].OneofWrappers = []any{
 		(*WriteStreamRequest_ArrowIpc)(nil),
 		(*WriteStreamRequest_RowSet)(nil),
 	}
-	file_query_v1_query_proto_msgTypes[24].OneofWrappers = []any{}
+	file_query_v1_query_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_query_v1_query_proto_rawDesc), len(file_query_v1_query_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,212 +1,136 @@
 package pgwire
 
-import (
-	"context"
-	"regexp"
-	"strconv"
-	"strings"
-	"sync"
-
-	"github.com/kalamdb/kalamdb-go/internal/dberr"
-)
-
 // Advisory locks are numbers that programs agree on: one that migrates a database takes a lock first, so that no other does the same. Each gateway keeps
 // those of its clients, so a cluster with several gateways has none.
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+)
 
 // advisoryMax bounds the locks of one connection.
 const advisoryMax = 1_000
 
-// advisoryKey is one or two numbers in the database that the client named.
-type advisoryKey struct{ database, numbers string }
+// lockHold is one connection's hold on a lock.
+type lockHold struct {
+	key    string
+	holder *conn
+	shared bool
+	// scope is zero for a lock of the session, and count says how often that was acquired.
+	scope uint32
+	count int
+}
 
 type advisoryLock struct {
-	holder *conn
-	// session counts how often the session has taken it; transaction says that the transaction that runs has.
-	session     int
-	transaction bool
-	// freed is closed when the holder lets go.
-	freed chan struct{}
+	holds []*lockHold
+	// released is closed and replaced when a hold ends.
+	released chan struct{}
 }
 
 type advisoryLocks struct {
 	mu   sync.Mutex // guards held
-	held map[advisoryKey]*advisoryLock
+	held map[string]*advisoryLock
 }
 
-// take waits for a lock, or says at once that another client has it.
-func (l *advisoryLocks) take(ctx context.Context, c *conn, key advisoryKey, transaction, wait bool) (bool, error) {
-	for {
-		l.mu.Lock()
-		lock := l.held[key]
-		if lock == nil {
-			lock = &advisoryLock{holder: c, freed: make(chan struct{})}
-			if l.held == nil {
-				l.held = map[advisoryKey]*advisoryLock{}
-			}
-			l.held[key] = lock
-			c.advisory++
+// take adds a hold. If another connection's hold conflicts, it returns a channel that is closed when it is worth trying again.
+func (l *advisoryLocks) take(h *lockHold) (retry <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lock := l.held[h.key]
+	if lock == nil {
+		lock = &advisoryLock{released: make(chan struct{})}
+		l.held[h.key] = lock
+	}
+	if slices.ContainsFunc(lock.holds, func(other *lockHold) bool { return other.holder != h.holder && (!other.shared || !h.shared) }) {
+		return lock.released
+	}
+	lock.holds = append(lock.holds, h)
+	return nil
+}
+
+func (l *advisoryLocks) release(h *lockHold) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lock := l.held[h.key]
+	close(lock.released)
+	lock.released = make(chan struct{})
+	if lock.holds = slices.DeleteFunc(lock.holds, func(other *lockHold) bool { return other == h }); len(lock.holds) == 0 {
+		delete(l.held, h.key)
+	}
+}
+
+// lock performs a lock operation, and reports whether the lock was acquired or released.
+func (c *conn) lock(ctx context.Context, op *queryv1.AdvisoryLock) (bool, error) {
+	var own *lockHold
+	for _, h := range c.locks {
+		if h.key == op.GetKey() && h.shared == op.GetShared() && (h.scope == 0) == (op.GetScope() == 0) {
+			own = h
 		}
-		if lock.holder == c {
-			if transaction {
-				lock.transaction = true
-			} else {
-				lock.session++
-			}
-			l.mu.Unlock()
+	}
+	switch op.GetOperation() {
+	case queryv1.LockOperation_LOCK_OPERATION_RELEASE_ALL:
+		c.unlock(func(h *lockHold) bool { return h.scope == 0 })
+		return true, nil
+	case queryv1.LockOperation_LOCK_OPERATION_RELEASE:
+		if own != nil {
+			own.count--
+			c.unlock(func(h *lockHold) bool { return h.count == 0 })
+		}
+		return own != nil, nil
+	}
+	switch {
+	case len(c.server.cfg.Catalog.State().Role("gateway")) > 1:
+		return false, dberr.New(dberr.Unsupported, "advisory locks work only within one gateway, and this cluster has several: run migrations from one program")
+	case own != nil:
+		own.count++
+		return true, nil
+	case len(c.locks) >= advisoryMax:
+		return false, dberr.New(dberr.LimitExceeded, "the connection has %d advisory locks, which is the limit", advisoryMax)
+	}
+	return c.acquire(ctx, op)
+}
+
+var errLockTimeout = dberr.New(dberr.Timeout, "canceling statement due to lock timeout").With(fieldState, "55P03")
+
+func (c *conn) acquire(ctx context.Context, op *queryv1.AdvisoryLock) (bool, error) {
+	if ms := op.GetTimeoutMs(); ms > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, time.Duration(ms)*time.Millisecond, errLockTimeout)
+		defer cancel()
+	}
+	h := &lockHold{key: op.GetKey(), holder: c, shared: op.GetShared(), scope: op.GetScope(), count: 1}
+	for {
+		retry := c.server.advisory.take(h)
+		if retry == nil {
+			c.locks = append(c.locks, h)
 			return true, nil
 		}
-		l.mu.Unlock()
-		if !wait {
+		if op.GetOperation() != queryv1.LockOperation_LOCK_OPERATION_WAIT {
 			return false, nil
 		}
 		select {
-		case <-lock.freed:
+		case <-retry:
 		case <-ctx.Done():
 			return false, context.Cause(ctx)
 		}
 	}
 }
 
-// release lets go of a session's lock once; false when it has none.
-func (l *advisoryLocks) release(c *conn, key advisoryKey) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lock := l.held[key]
-	if lock == nil || lock.holder != c || lock.session == 0 {
-		return false
-	}
-	lock.session--
-	l.forget(key, lock)
-	return true
+// unlock releases the connection's locks that are meant.
+func (c *conn) unlock(meant func(*lockHold) bool) {
+	c.locks = slices.DeleteFunc(c.locks, func(h *lockHold) bool {
+		if !meant(h) {
+			return false
+		}
+		c.server.advisory.release(h)
+		return true
+	})
 }
 
-// releaseAll lets go of a connection's locks: those of its transaction, or of its session.
-func (l *advisoryLocks) releaseAll(c *conn, transaction bool) {
-	if c.advisory == 0 {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for key, lock := range l.held {
-		if lock.holder != c {
-			continue
-		}
-		if transaction {
-			lock.transaction = false
-		} else {
-			lock.session = 0
-		}
-		l.forget(key, lock)
-	}
-}
-
-// forget drops a lock that its holder does not need any more.
-func (l *advisoryLocks) forget(key advisoryKey, lock *advisoryLock) {
-	if lock.session == 0 && !lock.transaction {
-		delete(l.held, key)
-		lock.holder.advisory--
-		close(lock.freed)
-	}
-}
-
-// advisoryText is a SELECT of one of the functions.
-var advisoryText = regexp.MustCompile(`(?is)^SELECT\s+(?:pg_catalog\s*\.\s*)?pg_(try_)?advisory_(xact_)?(lock|unlock|unlock_all)\s*\(([^()]*)\)(?:\s*(?:AS\s+)?("[^"]+"|[a-z_][a-z0-9_]*))?\s*$`)
-
-// advisoryNumber is an argument: a number or a parameter, perhaps with its type.
-var advisoryNumber = regexp.MustCompile(`(?i)^'?(-?\d+|\$\d+)'?(?:\s*::\s*(?:bigint|int|integer|int4|int8))?$`)
-
-func isAdvisory(text string) bool { return strings.Contains(strings.ToLower(text), "advisory_") }
-
-// localAdvisory recognises SELECT pg_advisory_lock(1) and the like; nil for all else.
-func localAdvisory(text string) *local {
-	m := advisoryText.FindStringSubmatch(text)
-	if m == nil {
-		return nil
-	}
-	try, transaction, what := m[1] != "", m[2] != "", strings.ToLower(m[3])
-	name := strings.ToLower("pg_" + m[1] + "advisory_" + m[2] + m[3])
-	if m[5] != "" {
-		name = identifier(m[5])
-	}
-	l := &local{command: "SELECT", columns: []string{name}, boolean: try || what == "unlock", numbers: true}
-	var args []string
-	if strings.TrimSpace(m[4]) != "" {
-		args = strings.Split(m[4], ",")
-	}
-	for i, a := range args {
-		number := advisoryNumber.FindStringSubmatch(strings.TrimSpace(a))
-		if number == nil {
-			return nil
-		}
-		args[i] = number[1]
-	}
-	l.count(args)
-	if (len(args) == 0) != (what == "unlock_all") || len(args) > 2 || what != "lock" && (try || transaction) {
-		return nil
-	}
-	l.run = func(ctx context.Context, c *conn, values []string) ([][]string, error) {
-		numbers := make([]string, len(args))
-		for i, a := range args {
-			value, err := argument(a, values)
-			if err != nil {
-				return nil, err
-			}
-			n, err := strconv.ParseInt(value, 10, 64)
-			if err != nil {
-				return nil, dberr.New(dberr.InvalidArgument, "invalid input syntax for type bigint: \"%s\"", value)
-			}
-			numbers[i] = strconv.FormatInt(n, 10) // 07 and 7 are one
-		}
-		return c.advise(ctx, what, advisoryKey{c.home, strings.Join(numbers, ",")}, transaction, !try)
-	}
-	return l
-}
-
-// afterText is how Kysely takes a lock: WITH a AS (SELECT set_config(…)) SELECT pg_advisory_lock(…) FROM a.
-var afterText = regexp.MustCompile(`(?is)^WITH\s+([a-z_]+)\s+AS\s*\(\s*(SELECT\s+set_config\b.+?)\s*\)\s*(SELECT\s[^()]+\([^()]*\))\s*FROM\s+([a-z_]+)$`)
-
-func localAfter(text string) (*local, error) {
-	m := afterText.FindStringSubmatch(text)
-	if m == nil || !strings.EqualFold(m[1], m[4]) {
-		return nil, nil
-	}
-	first, err := localConfig(m[2])
-	second := localAdvisory(m[3])
-	if first == nil || second == nil || err != nil || first.params+second.params > 0 {
-		return nil, err
-	}
-	run := second.run
-	second.run = func(ctx context.Context, c *conn, _ []string) ([][]string, error) {
-		if _, err := first.run(ctx, c, nil); err != nil {
-			return nil, err
-		}
-		return run(ctx, c, nil)
-	}
-	return second, nil
-}
-
-func (c *conn) advise(ctx context.Context, what string, key advisoryKey, transaction, wait bool) ([][]string, error) {
-	locks := &c.server.advisory
-	switch {
-	case what == "unlock_all":
-		locks.releaseAll(c, false)
-		return [][]string{{""}}, nil
-	case what == "unlock":
-		released := locks.release(c, key)
-		if !released {
-			c.warn("01000", "you don't own a lock of type ExclusiveLock")
-		}
-		return [][]string{{shownBoolean[released]}}, nil
-	case len(c.server.cfg.Catalog.State().Role("gateway")) > 1:
-		return nil, dberr.New(dberr.Unsupported, "advisory locks work only within one gateway, and this cluster has several: run migrations from one program")
-	case c.advisory >= advisoryMax:
-		return nil, dberr.New(dberr.LimitExceeded, "the connection has %d advisory locks, which is the limit", advisoryMax)
-	}
-	taken, err := locks.take(ctx, c, key, transaction, wait)
-	if wait {
-		return [][]string{{""}}, err
-	}
-	return [][]string{{shownBoolean[taken]}}, err
-}
-
-var shownBoolean = map[bool]string{true: "t", false: "f"}
+// unlockTransaction releases the locks of a transaction that has ended.
+func (c *conn) unlockTransaction() { c.unlock(func(h *lockHold) bool { return h.scope > 0 }) }

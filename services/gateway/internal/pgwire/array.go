@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
-	"regexp"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -110,25 +109,6 @@ func hexOfEscaped(s string) string {
 		}
 	}
 	return string(out)
-}
-
-// arrayParam is a parameter that a text casts to an array.
-var arrayParam = regexp.MustCompile(`\$(\d+)\s*::\s*([a-zA-Z][a-zA-Z0-9_ ]*?)\s*\[\]`)
-
-// declareArrays finds the types of parameters that are arrays, which the query role takes as texts. asyncpg sends nothing whose type it is not told.
-func declareArrays(text string, params []uint32) {
-	if !strings.Contains(text, "[]") {
-		return
-	}
-	for _, m := range arrayParam.FindAllStringSubmatch(text, -1) {
-		element := typeNamed(m[2])
-		if strings.EqualFold(m[2], "oid") {
-			element = catalog.OIDOID
-		}
-		if i := atoi(m[1]) - 1; i >= 0 && i < len(params) && params[i] == 0 {
-			params[i] = catalog.ResultArrayOID(element)
-		}
-	}
 }
 
 func quoteElement(s string) string {

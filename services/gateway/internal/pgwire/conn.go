@@ -14,6 +14,8 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/rowform"
+	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
+	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/gateway/internal/auth"
 	"github.com/kalamdb/kalamdb-go/services/gateway/internal/grpcapi"
 	"github.com/kalamdb/kalamdb-go/services/gateway/internal/pgdoor"
@@ -46,17 +48,22 @@ type conn struct {
 
 	sess auth.Session
 	// bound ends with the session or the server. Transactions and portals, which outlast a statement, derive from it.
-	bound context.Context //nolint:containedctx // it is the connection's, not a statement's
-	// namespace is where unqualified names are looked for; home is the one of the connection string.
-	namespace, home string
-	settings        settings
-	statements      map[string]*prepared
-	portals         map[string]*portal
-	cursors         map[string]*cursor
-	// advisory is the number of advisory locks that it holds.
-	advisory int
-	// told are the settings that the client was told of.
-	told map[string]string
+	bound    context.Context //nolint:containedctx // it is the connection's, not a statement's
+	identity *catalogv1.Identity
+	// session is replaced as a whole, and never changed.
+	session    *queryv1.Session
+	statements map[string]*prepared
+	portals    map[string]*portal
+	cursors    map[string]*cursor
+	locks      []*lockHold
+	// reserved is what it is charged; see memory.go.
+	reserved int
+	// told are the settings that the client was told of, last for the session toldOf.
+	told   map[string]string
+	toldOf *queryv1.Session
+	// listed are all settings of the session listedFor.
+	listed    map[string]string
+	listedFor *queryv1.Session
 	// skipping says that a message of the extended protocol has failed: what follows is left out up to the next Sync.
 	skipping bool
 	// over: the session has ended, and with it the connection.
@@ -75,7 +82,8 @@ type conn struct {
 }
 
 func newConn(s *Server, nc net.Conn, client netip.Addr) *conn {
-	return &conn{server: s, bound: s.ctx, socket: nc, net: nc, client: client, statements: map[string]*prepared{}, portals: map[string]*portal{}, cursors: map[string]*cursor{}}
+	return &conn{server: s, bound: s.ctx, socket: nc, net: nc, client: client, statements: map[string]*prepared{}, portals: map[string]*portal{}, cursors: map[string]*cursor{},
+		told: map[string]string{}}
 }
 
 // serve answers a client until it leaves.
@@ -199,7 +207,7 @@ func (c *conn) begin() (ctx context.Context, done func()) {
 	c.end = cancel
 	c.mu.Unlock()
 	release := func() {}
-	if d := c.settings.statementTimeout; d > 0 {
+	if d := time.Duration(c.session.GetStatementTimeoutMs()) * time.Millisecond; d > 0 {
 		ctx, release = context.WithTimeoutCause(ctx, d, dberr.New(dberr.Timeout, "canceling statement due to statement timeout (%s)", d))
 	}
 	return ctx, func() {
@@ -240,11 +248,10 @@ func (c *conn) idle() bool {
 }
 
 func (c *conn) close() {
-	c.endTransaction()
-	c.server.advisory.releaseAll(c, true)
-	c.server.advisory.releaseAll(c, false)
+	c.endTransaction(false)
 	c.dropPortals()
-	c.closeCursors(func(*cursor) bool { return true })
+	c.discard()
+	c.release(c.reserved) // what a fault has left
 	if c.admitted != nil {
 		c.admitted.Leave()
 	}
@@ -304,8 +311,9 @@ func (c *conn) ready() bool {
 		return false
 	}
 	if c.tx == nil {
-		c.server.advisory.releaseAll(c, true)
+		c.unlockTransaction()
 	}
+	c.tell()
 	c.send(&pgproto3.ReadyForQuery{TxStatus: c.txStatus()})
 	err := c.flush()
 	rowform.Leave(c.out)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/gateway/internal/querypool"
@@ -32,7 +31,7 @@ func (c *conn) runCopy(ctx context.Context, p *portal) error {
 	if format.match && !p.copy.GetFrom() {
 		return dberr.New(dberr.Unsupported, "cannot use \"match\" with HEADER in COPY TO")
 	}
-	if p.copy.GetFrom() && c.readOnly() {
+	if p.copy.GetFrom() && c.session.GetReadOnly() {
 		return dberr.New(dberr.InvalidOperation, "cannot execute COPY FROM in a read-only transaction")
 	}
 	if p.copy.GetFrom() {
@@ -43,14 +42,14 @@ func (c *conn) runCopy(ctx context.Context, p *portal) error {
 
 // copyOut sends the rows of a query.
 func (c *conn) copyOut(ctx context.Context, p *portal, format *copyFormat) error {
-	rows, err := c.open(ctx, &portal{prepared: &prepared{text: p.copy.GetQuery(), command: "SELECT", streams: true}})
+	rows, err := c.open(ctx, &portal{prepared: &prepared{text: p.copy.GetQuery(), command: "SELECT", streams: true, readsSettings: p.readsSettings}})
 	if err != nil {
 		return err
 	}
 	defer rows.close()
 	stop := rows.endWith(ctx)
 	defer stop()
-	schema := rows.reader.Schema()
+	schema := rows.schema
 	formats := make([]uint16, schema.NumFields())
 	if format.binary {
 		for i := range formats {
@@ -179,7 +178,7 @@ func (w *copyWriter) write(ctx context.Context) error {
 			return dberr.FromStatus(err)
 		}
 	}
-	err := w.stream.Send(&queryv1.WriteStreamRequest{Identity: catalog.IdentityToProto(w.conn.sess.Identity), Namespace: w.plan.GetNamespace(), Table: w.plan.GetTable(),
+	err := w.stream.Send(&queryv1.WriteStreamRequest{Identity: w.conn.identity, Namespace: w.plan.GetNamespace(), Table: w.plan.GetTable(),
 		Rows: &queryv1.WriteStreamRequest_RowSet{RowSet: &queryv1.RowSet{Columns: w.plan.GetColumns(), Rows: w.rows}}})
 	if err != nil && !errors.Is(err, io.EOF) { // Recv has the reason of EOF
 		return dberr.FromStatus(err)

@@ -528,3 +528,7 @@ func (r *copyReader) nextBinary(data []byte) (values []*queryv1.Param, n int, er
 	r.line++
 	return values, n, nil
 }
+
+func isUTF8(name string) bool {
+	return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(name)) == "utf8" || strings.EqualFold(name, "unicode")
+}

@@ -39,7 +39,7 @@ func (c *conn) follow(ctx context.Context, p *portal) error {
 		}
 	})
 	w := changebatch.Writer{To: f}
-	err = c.server.cfg.Follower.Follow(ctx, c.sess, &kalamv1.SubscribeRequest{Sql: p.text, NamespaceId: c.namespace}, func(ev *livev1.ConnectResponse) error {
+	err = c.server.cfg.Follower.Follow(ctx, c.sess, &kalamv1.SubscribeRequest{Sql: p.text, NamespaceId: c.session.GetNamespace()}, func(ev *livev1.ConnectResponse) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if err := w.Write(ev); err != nil {

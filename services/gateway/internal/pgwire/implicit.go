@@ -24,11 +24,14 @@ type deferred struct {
 
 // waits reports whether a statement depends on what follows.
 func (c *conn) waits(p *portal) bool {
-	return c.tx == nil && !p.empty() && !p.done && !p.streams && p.local == nil && p.fetch == nil && p.copy == nil && !p.follows && !controls[p.command]
+	if c.tx != nil || p.empty() || p.done || p.rows != nil {
+		return false
+	}
+	if p.session {
+		return p.transactionScoped
+	}
+	return !p.streams && p.copy == nil && !p.follows
 }
-
-// controls are the commands that begin and end transactions.
-var controls = map[string]bool{"BEGIN": true, "COMMIT": true, "ROLLBACK": true, "SAVEPOINT": true, "RELEASE": true, rollbackTo: true}
 
 // resume runs the statement that waited for a message, and goes on with those that came in between.
 func (c *conn) resume(next pgproto3.FrontendMessage) error {
@@ -53,7 +56,7 @@ func (c *conn) resume(next pgproto3.FrontendMessage) error {
 		}
 	}
 	if err := c.joined(ctx, h.portal, h.most); err != nil {
-		return located(err, h.portal.text)
+		return located(err, h.portal.text, 0)
 	}
 	for i := range h.closes {
 		if err := c.extended(&h.closes[i]); err != nil {
@@ -65,10 +68,14 @@ func (c *conn) resume(next pgproto3.FrontendMessage) error {
 
 // beginImplicit opens a transaction that the client has not asked for.
 func (c *conn) beginImplicit(ctx context.Context) error {
-	if err := c.beginTransaction(ctx, &portal{prepared: &prepared{text: "BEGIN", command: "BEGIN"}}); err != nil {
+	resp, err := c.step(ctx, &queryv1.StepRequest{Step: &queryv1.StepRequest_BeginImplicit{BeginImplicit: true}})
+	if err != nil {
 		return err
 	}
-	c.tx.implicit, c.tx.flushes = true, c.flushes
+	if err := c.beginTransaction(ctx, c.session); err != nil {
+		return err
+	}
+	c.session = resp.GetSession()
 	return nil
 }
 
@@ -77,24 +84,36 @@ type step struct {
 	portal   *portal
 	was      portal
 	most     int
-	state    state
+	session  *queryv1.Session
 	from, to int
 }
 
 // joined runs a statement. One that cannot be a part of the implicit transaction ends that, and runs by itself.
 func (c *conn) joined(ctx context.Context, p *portal, most int) error {
-	if c.tx == nil || !c.tx.implicit {
+	if !c.session.GetImplicit() {
 		return c.run(ctx, p, most)
 	}
-	s := step{portal: p, was: *p, most: most, state: c.state(), from: len(c.out)}
+	err := c.recorded(ctx, p, most)
+	if dberr.FieldOf(err, dberr.FieldApart) == "" || c.tx == nil {
+		return err
+	}
+	if err := c.endImplicit(ctx); err != nil {
+		return err
+	}
+	return c.run(ctx, p, most)
+}
+
+// recorded runs a statement of the implicit transaction, and notes what is needed to run it again.
+func (c *conn) recorded(ctx context.Context, p *portal, most int) error {
+	s := step{portal: p, was: *p, most: most, session: c.session, from: len(c.out)}
 	err := c.run(ctx, p, most)
-	if dberr.FieldOf(err, dberr.FieldApart) != "" {
-		if err := c.endImplicit(ctx); err != nil {
-			return err
-		}
-		return c.run(ctx, p, most)
-	}
-	if s.to = len(c.out); c.tx != nil && p.local == nil {
+	switch s.to = len(c.out); {
+	case c.tx == nil || err != nil:
+	case c.flushes != c.tx.flushes: // The client has seen results, so nothing can run again.
+		c.tx.steps = nil
+	case s.was.rows != nil: // The rest of a portal cannot run again without its beginning.
+		c.tx.flushes, c.tx.steps = -1, nil
+	case !p.session:
 		c.tx.steps = append(c.tx.steps, s)
 	}
 	return err
@@ -102,7 +121,7 @@ func (c *conn) joined(ctx context.Context, p *portal, most int) error {
 
 // finishImplicit commits the implicit transaction, if there is one, and tells the client when that fails.
 func (c *conn) finishImplicit() {
-	if c.tx == nil || !c.tx.implicit {
+	if !c.session.GetImplicit() {
 		return
 	}
 	ctx, done := c.begin()
@@ -116,51 +135,44 @@ func (c *conn) finishImplicit() {
 const repeatsMax = 12
 
 func (c *conn) endImplicit(ctx context.Context) error {
+	if c.tx.failed {
+		c.endTransaction(false)
+		return nil
+	}
 	wait := pause.Growing{Min: time.Millisecond, Max: 50 * time.Millisecond}
 	for n := 1; ; n++ {
-		t := c.tx
-		var err error
-		if !t.failed {
-			_, err = c.answer(ctx, &queryv1.ExecuteRequest{Sql: "COMMIT"})
-		}
-		c.endTransaction()
-		if err == nil && !t.failed {
-			c.restore(t.lasting)
-			c.tell()
-			return nil
-		}
-		if c.flushes == t.flushes && dberr.Is(err, dberr.Conflict) && n < repeatsMax && wait.Wait(ctx) == nil {
-			if err = c.repeat(ctx, t); err == nil {
+		err := c.control(ctx, "COMMIT")
+		if c.flushes == c.tx.flushes && dberr.Is(err, dberr.Conflict) && n < repeatsMax && wait.Wait(ctx) == nil {
+			if err = c.repeat(ctx); err == nil {
 				continue
 			}
-			c.endTransaction()
 		}
-		c.restore(t.before)
-		c.tell()
+		c.endTransaction(err == nil)
 		return err
 	}
 }
 
-// repeat runs the statements of a transaction again, whose answers the client has not been sent yet: the new ones take their place.
-func (c *conn) repeat(ctx context.Context, t *transaction) error {
-	old, now := c.out, c.state()
-	c.restore(t.before)
-	if err := c.beginImplicit(ctx); err != nil {
+// repeat runs the statements of a transaction again, whose answers the client has not been sent yet: the new ones take their place. Session
+// statements do not run again, and keep their effect.
+func (c *conn) repeat(ctx context.Context) error {
+	t, old, now := c.tx, c.out, c.session
+	t.cancel(context.Canceled)
+	if err := c.beginTransaction(ctx, t.before); err != nil {
 		return err
 	}
-	c.tx.lasting = t.lasting
 	c.out = nil
 	from := 0
 	for _, s := range t.steps {
 		c.out = append(c.out, old[from:s.from]...)
 		from = s.to
-		c.restore(s.state)
-		*s.portal = s.was
-		if err := c.joined(ctx, s.portal, s.most); err != nil {
+		c.session = s.session
+		s.portal.rows.close()
+		s.portal.prepared, s.portal.values, s.portal.rows, s.portal.done = s.was.prepared, s.was.values, nil, s.was.done
+		if err := c.recorded(ctx, s.portal, s.most); err != nil {
 			return err
 		}
 	}
 	c.out = append(c.out, old[from:]...)
-	c.restore(now)
+	c.session = now
 	return nil
 }

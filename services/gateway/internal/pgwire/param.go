@@ -3,7 +3,6 @@ package pgwire
 import (
 	"encoding/binary"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +37,7 @@ func bound(m *pgproto3.Bind, want []uint32) ([]*queryv1.Param, error) {
 // param reads one value. Numbers and booleans keep their type; all else is text, which the statement reads as a quoted literal.
 func param(raw []byte, format int16, oid uint32) (*queryv1.Param, error) {
 	if raw == nil {
-		return &queryv1.Param{Value: &queryv1.Param_Null{Null: true}}, nil
+		return null, nil
 	}
 	text := string(raw)
 	if format == pgproto3.BinaryFormat {
@@ -65,7 +64,7 @@ func samples(declared []uint32) []*queryv1.Param {
 		case pgtype.BoolOID:
 			out[i] = boolean(true)
 		default:
-			out[i] = &queryv1.Param{Value: &queryv1.Param_Null{Null: true}}
+			out[i] = null
 		}
 	}
 	return out
@@ -100,13 +99,27 @@ func textParam(text string, oid uint32) (*queryv1.Param, error) {
 		}
 		return boolean(v), nil
 	case pgtype.TimestampOID:
-		text = zone.ReplaceAllString(text, "$1")
+		text = withoutZone(text)
 	}
 	return &queryv1.Param{Value: &queryv1.Param_Text{Text: text}}, checkText(text)
 }
 
-// zone is what PostgreSQL ignores in the text of a TIMESTAMP without time zone. Drivers send their machine's time and its distance from UTC, and read the same time back.
-var zone = regexp.MustCompile(`^(\s*\d+-\d+-\d+[ T]\d+:\d+[:.\d]*)\s*(?:[+-]\d[:\d]*|[zZ])\s*$`)
+// withoutZone removes what PostgreSQL ignores in the text of a TIMESTAMP without time zone. Drivers send their machine's time and its distance from UTC, and
+// read the same time back.
+func withoutZone(text string) string {
+	const digits = "0123456789"
+	trimmed := strings.TrimSpace(text)
+	colon := strings.IndexByte(trimmed, ':')
+	if colon < 0 || strings.Trim(trimmed[:colon], digits+"- T") != "" || strings.Count(trimmed[:colon], "-") != 2 || !strings.ContainsAny(trimmed[:colon], " T") {
+		return text
+	}
+	rest := strings.TrimLeft(trimmed[colon:], digits+":.")
+	zone := strings.TrimSpace(rest)
+	if strings.EqualFold(zone, "z") || len(zone) > 1 && strings.ContainsAny(zone[:1], "+-") && strings.Trim(zone[1:], digits+":") == "" {
+		return trimmed[:len(trimmed)-len(rest)]
+	}
+	return text
+}
 
 // checkText refuses what is no text: calls within the process carry any bytes.
 func checkText(s string) error {
@@ -118,6 +131,8 @@ func checkText(s string) error {
 
 var booleans = map[string]bool{"t": true, "true": true, "y": true, "yes": true, "on": true, "1": true,
 	"f": false, "false": false, "n": false, "no": false, "off": false, "0": false}
+
+var null = &queryv1.Param{Value: &queryv1.Param_Null{Null: true}}
 
 func integer(v int64) *queryv1.Param {
 	return &queryv1.Param{Value: &queryv1.Param_Integer{Integer: v}}

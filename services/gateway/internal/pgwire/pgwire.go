@@ -4,8 +4,9 @@
 // The way of a statement: conn.go reads messages; simple.go and extended.go make a portal of them (a statement with its parameters); run.go hands the
 // portal to the query role, to a transaction when one is open, and writes the rows as they come (rows.go, cell.go). The codecs of messages are pgproto3's.
 //
-// Statements about the connection are answered here (own.go): settings, prepared statements, cursors. It is one package because all files work on the state of
-// one connection.
+// The package reads no SQL. The query role says what a text is (prepare.go), and computes the effect of SET, BEGIN, DECLARE and the like (session.go).
+//
+// It is one package because all files work on the state of one connection.
 package pgwire
 
 import (
@@ -39,7 +40,7 @@ type Config struct {
 	Query grpc.ClientConnInterface
 	// Follower runs subscriptions.
 	Follower *grpcapi.Follower
-	// Catalog knows the namespaces: a client's database is one.
+	// Catalog knows how many gateways there are.
 	Catalog *catalogview.View
 	Guard   *limit.Guard
 	PerUser *limit.Statements
@@ -49,6 +50,8 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// MessageBytesMax bounds a client's message.
 	MessageBytesMax int
+	// SessionBytesMax bounds what all connections keep in memory; see memory.go.
+	SessionBytesMax int
 	Logger          *slog.Logger
 	// Observe is told of every statement that ended.
 	Observe func(command string, err error, took time.Duration)
@@ -60,6 +63,7 @@ type Server struct {
 	door      *pgdoor.Door
 	listeners []net.Listener
 	query     queryv1.QueryServiceClient
+	sessions  queryv1.SessionServiceClient
 	flights   flight.FlightServiceClient
 
 	// ctx ends when the connections are to be cut.
@@ -69,6 +73,7 @@ type Server struct {
 	running sync.WaitGroup
 
 	advisory advisoryLocks
+	memory   memoryBudget
 
 	mu       sync.Mutex // guards what follows
 	stopping bool
@@ -78,7 +83,8 @@ type Server struct {
 // New makes a server for listeners, at least one.
 func New(cfg Config, listeners ...net.Listener) *Server {
 	s := &Server{cfg: cfg, listeners: listeners, query: queryv1.NewQueryServiceClient(cfg.Query), flights: flight.NewFlightServiceClient(cfg.Query),
-		conns: map[uint32]*conn{}}
+		sessions: queryv1.NewSessionServiceClient(cfg.Query), conns: map[uint32]*conn{}, advisory: advisoryLocks{held: map[string]*advisoryLock{}},
+		memory: memoryBudget{most: cfg.SessionBytesMax, accounts: map[string]int{}}}
 	s.ctx, s.cut = context.WithCancel(context.Background())
 	s.door = &pgdoor.Door{Auth: cfg.Auth, Guard: cfg.Guard, Connections: cfg.Connections, Certificate: cfg.Certificate, Cancel: s.cancel, Logger: cfg.Logger}
 	return s

@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
+	"google.golang.org/grpc"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
@@ -37,6 +39,21 @@ var idColumn = []catalog.Column{{Name: "id", Type: catalog.Type{Kind: catalog.Bi
 const heldSelect = "SELECT held"
 
 var held = make(chan struct{}, 1)
+
+// sessions adds a SessionService to the scripted query role, for which every text is an ordinary statement.
+type sessions struct{ grpc.ClientConnInterface }
+
+func (s sessions) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) (err error) {
+	switch reply := reply.(type) {
+	case *queryv1.StepResponse:
+		reply.Session = &queryv1.Session{}
+	case *queryv1.PrepareResponse:
+		reply.Described, err = queryv1.NewQueryServiceClient(s).Describe(ctx, &queryv1.DescribeRequest{Statement: args.(*queryv1.PrepareRequest).GetStatement()})
+	default:
+		err = s.ClientConnInterface.Invoke(ctx, method, args, reply, opts...)
+	}
+	return err
+}
 
 // serve starts a server for ann, whose password is "ann secret", over a query role that knows one SELECT of rows rows.
 func serve(t testing.TB, rows int, change ...func(*Config)) *Server {
@@ -95,7 +112,7 @@ func serve(t testing.TB, rows int, change ...func(*Config)) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{Auth: service, Query: conn, Catalog: view, Guard: limit.NewGuard(limit.GuardConfig{Now: time.Now}), PerUser: limit.NewStatements(0, 0, time.Now),
+	cfg := Config{Auth: service, Query: sessions{conn}, Catalog: view, Guard: limit.NewGuard(limit.GuardConfig{Now: time.Now}), PerUser: limit.NewStatements(0, 0, time.Now),
 		Connections: limit.NewSlots("connections", -1), MessageBytesMax: 1 << 20, Logger: quiet, Observe: func(string, error, time.Duration) {}}
 	for _, f := range change {
 		f(&cfg)
@@ -276,10 +293,19 @@ func TestAClientThatStopsReading(t *testing.T) {
 	}
 }
 
+func TestTimestampParameterLosesItsZone(t *testing.T) {
+	for text, want := range map[string]string{"2026-01-01T07:00:00.000-05:00": "2026-01-01T07:00:00.000", "2026-01-01 07:00 +02 ": "2026-01-01 07:00",
+		"2026-01-01 07:00:00Z": "2026-01-01 07:00:00", "2026-01-01": "", "2026-01-01 07:00:00": "", "07:00:00-05": "", "2026-01-01 07:00 BC": "", "2026-01-01-05:00": ""} {
+		if got := withoutZone(text); got != cmp.Or(want, text) {
+			t.Errorf("%q: %q", text, got)
+		}
+	}
+}
+
 // FuzzParam: no value breaks the server, and what is taken as a number is one.
 func FuzzParam(f *testing.F) {
 	for _, oid := range []uint32{0, pgtype.Int2OID, pgtype.Int8OID, pgtype.Float8OID, pgtype.NumericOID, pgtype.BoolOID, pgtype.TextOID, pgtype.ByteaOID, pgtype.JSONBOID,
-		pgtype.TimestamptzOID, pgtype.DateOID, pgtype.UUIDOID, pgtype.Int8ArrayOID, pgtype.IntervalOID} {
+		pgtype.TimestampOID, pgtype.TimestamptzOID, pgtype.DateOID, pgtype.UUIDOID, pgtype.Int8ArrayOID, pgtype.IntervalOID} {
 		f.Add(oid, int16(0), []byte("1"))
 		f.Add(oid, int16(1), []byte{0, 0, 0, 0, 0, 0, 0, 1})
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	"github.com/kalamdb/kalamdb-go/internal/rowform"
@@ -46,17 +45,16 @@ func (c *conn) runPortal(ctx context.Context, p *portal, most int) error {
 		return nil
 	case p.rows != nil:
 		return c.fetch(ctx, p, most)
-	case p.local != nil:
-		return c.runLocal(ctx, p)
-	case p.fetch != nil:
-		return c.runFetch(ctx, p)
+	case p.execute != nil:
+		if err := c.resolve(ctx, p); err != nil {
+			return err
+		}
+		return withoutPosition(c.runPortal(ctx, p, most))
+	case p.session:
+		return c.runSession(ctx, p, most)
 	case p.follows:
 		return c.follow(ctx, p)
-	}
-	if done, err := c.changeTransaction(ctx, p); done || err != nil {
-		return err
-	}
-	if p.copy != nil {
+	case p.copy != nil:
 		return c.runCopy(ctx, p)
 	}
 	if p.columns != nil {
@@ -116,12 +114,20 @@ func (c *conn) open(ctx context.Context, p *portal) (*rows, error) {
 	if r.GetTruncated() {
 		return nil, errTruncated
 	}
-	return rowsOf(r.GetArrowIpc())
+	size, err := c.reserveResults(r)
+	if err != nil {
+		return nil, err
+	}
+	return c.rowsOf(r.GetArrowIpc(), size)
 }
 
 // one runs a statement and returns its result whole. form is for short reads.
 func (c *conn) one(ctx context.Context, p *portal, form *storagev1.RowForm) (*queryv1.StatementResult, error) {
-	resp, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: p.text, Params: p.values, Form: form, Settings: c.settingsFor(p.asks)})
+	settings, err := c.settingsFor(ctx, p.readsSettings)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: p.text, Params: p.values, Form: form, Settings: settings, Shape: p.shape})
 	if err != nil {
 		return nil, err
 	}
@@ -133,28 +139,36 @@ func (c *conn) one(ctx context.Context, p *portal, form *storagev1.RowForm) (*qu
 
 // fetch sends the next rows of a portal.
 func (c *conn) fetch(ctx context.Context, p *portal, most int) error {
-	stop := p.rows.endWith(ctx)
-	defer stop()
-	n, err := p.rows.copyTo(newRowWriter(c, p.rows.reader.Schema(), p.form.GetCodes()), most)
-	if err != nil {
+	w := newRowWriter(c, p.rows.schema, p.form.GetCodes())
+	switch n, err := p.take(ctx, most, w, w.write); {
+	case err != nil:
+		return err
+	case p.done:
+		c.complete(p.command, uint64(n))
+	default:
+		c.send(&pgproto3.PortalSuspended{})
+	}
+	return nil
+}
+
+// take gives the next rows of an open portal to row, and keeps the rest.
+func (p *portal) take(ctx context.Context, most int, w *rowWriter, row func(int) error) (int, error) {
+	defer p.rows.endWith(ctx)()
+	n, err := p.rows.each(most, w.use, row)
+	if err == nil && p.rows.more() {
+		err = p.rows.settle()
+	}
+	if err != nil || !p.rows.more() {
 		p.rows.close()
 		p.rows, p.done = nil, true
-		return cause(ctx, err)
 	}
-	if p.rows.more() {
-		c.send(&pgproto3.PortalSuspended{})
-		return nil
-	}
-	p.rows.close()
-	p.rows, p.done = nil, true
-	c.complete(p.command, uint64(n))
-	return nil
+	return n, cause(ctx, err)
 }
 
 // answer sends a request to the open transaction, or runs it by itself.
 func (c *conn) answer(ctx context.Context, req *queryv1.ExecuteRequest) (*queryv1.ExecuteResponse, error) {
 	id := requestid.New()
-	req.Identity, req.Namespace, req.RequestId, req.DeclaredColumns = catalog.IdentityToProto(c.sess.Identity), c.namespace, id[:], true
+	req.Identity, req.Namespace, req.RequestId, req.DeclaredColumns = c.identity, c.session.GetNamespace(), id[:], true
 	if c.tx == nil {
 		resp, err := c.server.query.Execute(ctx, req)
 		return resp, cause(ctx, err)

@@ -2,9 +2,7 @@ package pgwire
 
 import (
 	"context"
-	"strings"
-
-	"github.com/jackc/pgx/v5/pgproto3"
+	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
@@ -13,35 +11,42 @@ import (
 // simple answers a Query message: a text with one statement, or several.
 func (c *conn) simple(text string) error {
 	c.dropPortal("")
-	delete(c.statements, "")
+	c.dropStatement("")
 	ctx, done := c.begin()
 	defer done()
 	if err := c.admit(ctx); err != nil {
 		return err
 	}
-	parts := []string{text}
-	if first := strings.IndexByte(text, ';'); first >= 0 && first < len(text)-1 {
-		parts = split(text)
+	script, err := c.classify(ctx, &queryv1.PrepareRequest{Script: true, Run: true}, text, nil)
+	switch {
+	case err != nil:
+		return located(err, text, 0)
+	case script.GetTogether():
+		return located(c.several(ctx, text, script.GetReadsSettings()), text, 0)
+	case len(script.GetParts()) == 0:
+		return located(c.single(ctx, text, script, false), text, 0)
 	}
-	if len(parts) > 1 && !alone(parts, c.tx != nil) {
-		return located(c.several(ctx, text), text)
-	}
-	for i, part := range parts {
-		if err := c.single(ctx, part, i < len(parts)-1); err != nil {
+	for i, part := range script.GetParts() {
+		sql, more := text[part.GetStart():part.GetEnd()], i < len(script.GetParts())-1
+		resp, err := c.classify(ctx, &queryv1.PrepareRequest{Script: true, Run: !more}, sql, nil)
+		if err == nil {
+			err = c.single(ctx, sql, resp, more)
+		}
+		if err != nil {
+			return located(err, sql, utf8.RuneCountInString(text[:part.GetStart()]))
+		}
+		if err := c.spill(); err != nil {
 			return err
 		}
-	}
-	if len(parts) == 0 {
-		c.send(&pgproto3.EmptyQueryResponse{})
 	}
 	return nil
 }
 
 // single answers one statement. more says that others follow, with which it is one transaction.
-func (c *conn) single(ctx context.Context, text string, more bool) error {
-	p, err := c.prepare(ctx, text)
+func (c *conn) single(ctx context.Context, text string, resp *queryv1.PrepareResponse, more bool) error {
+	p, err := c.preparedOf(text, resp)
 	if err != nil {
-		return located(err, text)
+		return err
 	}
 	if len(p.params) > 0 {
 		return dberr.New(dberr.InvalidSQL, "there is no parameter $%d", len(p.params)).With(fieldState, "42P02")
@@ -49,30 +54,37 @@ func (c *conn) single(ctx context.Context, text string, more bool) error {
 	if p.columns != nil {
 		c.send(described(p.columns, nil))
 	}
-	run := &portal{prepared: p, values: p.given, form: p.formOf(nil)}
-	if more && (c.waits(run) || c.tx == nil && setsLocally(text)) {
+	p.shape = nil // It was described just now.
+	run := &portal{prepared: p, form: p.formOf(nil), firstStep: resp.GetStep()}
+	if more && c.waits(run) {
 		if err := c.beginImplicit(ctx); err != nil {
 			return err
 		}
 	}
-	return located(c.joined(ctx, run, 0), text)
+	return c.joined(ctx, run, 0)
 }
 
 // several runs a text with several statements, which are one transaction unless it says where one begins and ends.
-func (c *conn) several(ctx context.Context, text string) error {
-	resp, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: text, Together: true, Settings: c.settingsFor(asksSettings(text))})
+func (c *conn) several(ctx context.Context, text string, readsSettings bool) error {
+	settings, err := c.settingsFor(ctx, readsSettings)
 	if err != nil {
 		return err
 	}
+	resp, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: text, Together: true, Settings: settings})
+	if err != nil {
+		return err
+	}
+	size, err := c.reserveResults(resp.GetResults()...)
+	if err != nil {
+		return err
+	}
+	defer c.release(size)
 	for _, r := range resp.GetResults() {
 		if err := c.result(r); err != nil {
 			return err
 		}
 	}
-	if e := resp.GetError(); e != nil {
-		return dberr.FromMessage(e)
-	}
-	return nil
+	return dberr.FromMessage(resp.GetError())
 }
 
 // result sends one of several results whole.
@@ -84,13 +96,13 @@ func (c *conn) result(r *queryv1.StatementResult) error {
 	if r.GetTruncated() {
 		return errTruncated
 	}
-	rows, err := rowsOf(r.GetArrowIpc())
+	rows, err := c.rowsOf(r.GetArrowIpc(), 0)
 	if err != nil {
 		return err
 	}
 	defer rows.close()
-	c.send(described(rows.reader.Schema(), nil))
-	if _, err := rows.copyTo(newRowWriter(c, rows.reader.Schema(), nil), 0); err != nil {
+	c.send(described(rows.schema, nil))
+	if _, err := rows.copyTo(newRowWriter(c, rows.schema, nil), 0); err != nil {
 		return err
 	}
 	c.complete(r.GetCommand(), r.GetRowCount())

@@ -2,10 +2,6 @@ package pgwire
 
 import (
 	"context"
-	"regexp"
-	"strings"
-
-	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
@@ -18,45 +14,13 @@ type transaction struct {
 	cancel context.CancelCauseFunc
 	// failed: a statement has failed, so nothing but ROLLBACK is taken, and ROLLBACK TO where saved says that there are savepoints.
 	failed, saved bool
-	readOnly      bool
-	isolation     string
-	// implicit: the client has sent no BEGIN. defines: there are definitions that only the transaction knows.
-	implicit, defines bool
+	// defines: there are definitions that only the transaction knows.
+	defines bool
 	// steps are the statements of an implicit one, flushes the connection's when it began.
 	steps   []step
 	flushes int
-	// before are the settings that ROLLBACK brings back, lasting those that stay after COMMIT: all but what SET LOCAL has changed.
-	before, lasting state
-}
-
-// state is what a transaction's end may bring back.
-type state struct {
-	settings
-	namespace string
-}
-
-func (c *conn) state() state { return state{c.settings, c.namespace} }
-
-func (c *conn) restore(s state) { c.settings, c.namespace = s.settings, s.namespace }
-
-// change runs what changes settings. A local change lasts until the transaction ends.
-func (c *conn) change(isLocal bool, do func() error) error {
-	if isLocal && c.tx == nil {
-		c.warn("25P01", "SET LOCAL can only be used in transaction blocks")
-		return nil
-	}
-	if isLocal || c.tx == nil {
-		return do()
-	}
-	if err := do(); err != nil {
-		return err
-	}
-	now := c.state()
-	c.restore(c.tx.lasting)
-	err := do()
-	c.tx.lasting = c.state()
-	c.restore(now)
-	return err
+	// before is the session that ROLLBACK brings back.
+	before *queryv1.Session
 }
 
 // run sends the next statements.
@@ -65,12 +29,9 @@ func (t *transaction) run(ctx context.Context, req *queryv1.ExecuteRequest) (*qu
 	return resp.GetResponse(), err
 }
 
-// ask has a statement described, by the transaction when that may know more of it.
-func (c *conn) ask(ctx context.Context, req *queryv1.DescribeRequest) (*queryv1.DescribeResponse, error) {
-	if c.tx == nil || !c.tx.defines || c.tx.failed {
-		return c.server.query.Describe(ctx, req)
-	}
-	resp, err := c.tx.exchange(ctx, &queryv1.TransactRequest{Describe: req})
+// describe describes a statement that may use what the transaction has defined.
+func (t *transaction) describe(ctx context.Context, statement *queryv1.StatementTicket) (*queryv1.DescribeResponse, error) {
+	resp, err := t.exchange(ctx, &queryv1.TransactRequest{Describe: &queryv1.DescribeRequest{Statement: statement, Preparing: true}})
 	if err == nil {
 		err = dberr.FromMessage(resp.GetResponse().GetError())
 	}
@@ -104,191 +65,79 @@ func (t *transaction) fail() {
 	}
 }
 
-// changeTransaction runs BEGIN, COMMIT, ROLLBACK and the statements about savepoints; done is false for all else.
-func (c *conn) changeTransaction(ctx context.Context, p *portal) (done bool, err error) {
-	switch p.command {
-	case "BEGIN":
-		if c.tx != nil {
-			if c.tx.failed {
-				return true, errAborted
-			}
-			if !c.tx.implicit {
-				c.warn("25001", "there is already a transaction in progress")
-			}
-			c.tx.implicit = false // what came before is a part of it
-		} else if err := c.beginTransaction(ctx, p); err != nil {
-			return true, err
-		}
-	case "COMMIT", "ROLLBACK":
-		return true, c.finish(ctx, p)
-	case "SAVEPOINT", "RELEASE", rollbackTo:
-		return true, c.savepoint(ctx, p)
-	default:
-		return false, nil
-	}
-	tag := p.command
-	if word, _ := firstWord(p.text); word == "start" {
-		tag = "START TRANSACTION"
-	}
-	c.complete(tag, 0)
-	return true, nil
-}
-
-// rollbackTo is what the query role calls ROLLBACK TO SAVEPOINT.
-const rollbackTo = "ROLLBACK TO SAVEPOINT"
-
-func (c *conn) beginTransaction(ctx context.Context, p *portal) error {
+// beginTransaction opens the stream of a transaction. before is the session outside of it.
+func (c *conn) beginTransaction(ctx context.Context, before *queryv1.Session) error {
 	open, cancel := context.WithCancelCause(c.bound)
 	stream, err := c.server.query.Transact(querypool.For(open, c.sess.Identity.UserID))
 	if err != nil {
 		cancel(context.Canceled)
 		return dberr.FromStatus(err)
 	}
-	readOnly := c.readOnly()
-	if m := accessMode.FindStringSubmatch(p.text); m != nil {
-		readOnly = strings.EqualFold(m[1], "only")
-	}
-	isolation := c.isolation()
-	if m := isolationLevel.FindStringSubmatch(p.text); m != nil {
-		isolation, _ = readIsolation(m[1]) // which the expression has checked
-	}
-	c.setTransaction(&transaction{stream: stream, cancel: cancel, readOnly: readOnly, isolation: isolation, before: c.state(), lasting: c.state()})
-	if _, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: p.text}); err != nil {
-		c.endTransaction()
+	c.setTransaction(&transaction{stream: stream, cancel: cancel, before: before, flushes: c.flushes})
+	if err := c.control(ctx, "BEGIN"); err != nil {
+		c.endTransaction(false)
 		return err
 	}
 	return nil
 }
 
-// accessMode finds READ ONLY and READ WRITE behind BEGIN or SET TRANSACTION.
-var accessMode = regexp.MustCompile(`(?i)\bREAD\s+(ONLY|WRITE)\b`)
-
-// isolationLevel finds the level behind BEGIN or SET TRANSACTION.
-var isolationLevel = regexp.MustCompile(`(?i)\bISOLATION\s+LEVEL\s+(SERIALIZABLE|REPEATABLE\s+READ|READ\s+(?:UN)?COMMITTED)\b`)
-
-// setModes is SET TRANSACTION, and SET SESSION CHARACTERISTICS for those that follow.
-func (c *conn) setModes(modes string, session bool) error {
-	name := "transaction_"
-	if session {
-		name = "default_transaction_"
-	} else if c.tx == nil {
-		c.warn("25P01", "SET TRANSACTION can only be used in transaction blocks")
-		return nil
+// control sends the transaction a statement that has no result.
+func (c *conn) control(ctx context.Context, sql string) error {
+	resp, err := c.answer(ctx, &queryv1.ExecuteRequest{Sql: sql})
+	if err != nil {
+		return err
 	}
-	return c.change(!session, func() error {
-		if m := isolationLevel.FindStringSubmatch(modes); m != nil {
-			if err := c.set(name+"isolation", m[1]); err != nil {
-				return err
-			}
-		}
-		if m := accessMode.FindStringSubmatch(modes); m != nil {
-			return c.set(name+"read_only", map[bool]string{true: "on", false: "off"}[strings.EqualFold(m[1], "only")])
-		}
-		return nil
-	})
+	return dberr.FromMessage(resp.GetError())
 }
 
-// isolation is the level of the transaction, or of the next one.
-func (c *conn) isolation() string {
-	if c.tx != nil {
-		return c.tx.isolation
+// finish commits the transaction or rolls it back. It has ended afterwards, also if COMMIT fails.
+func (c *conn) finish(ctx context.Context, commit bool) (err error) {
+	if commit {
+		err = c.control(ctx, "COMMIT")
 	}
-	return c.show("default_transaction_isolation")
-}
-
-func (c *conn) setIsolation(level string) error {
-	if c.tx == nil {
-		c.warn("25P01", "SET TRANSACTION can only be used in transaction blocks")
-		return nil
-	}
-	c.tx.isolation = level
-	return nil
-}
-
-// readOnly reports whether the next statement may not write.
-func (c *conn) readOnly() bool {
-	if c.tx != nil {
-		return c.tx.readOnly
-	}
-	return c.settings.values["default_transaction_read_only"] == "on"
-}
-
-func (c *conn) setReadOnly(on bool) error {
-	switch {
-	case c.tx == nil:
-		c.warn("25P01", "SET TRANSACTION can only be used in transaction blocks")
-	case !on && c.tx.readOnly:
-		return dberr.New(dberr.InvalidOperation, "cannot set transaction read-write mode inside a read-only transaction").With(fieldState, "25001")
-	default:
-		c.tx.readOnly = on
-	}
-	return nil
-}
-
-// finish runs COMMIT and ROLLBACK.
-func (c *conn) finish(ctx context.Context, p *portal) error {
-	if c.tx == nil || c.tx.implicit {
-		c.warn("25P01", "there is no transaction in progress")
-	}
-	if c.tx == nil {
-		c.complete(p.command, 0)
-		return nil
-	}
-	command, t := p.command, c.tx
-	var err error
-	switch {
-	case t.failed:
-		command = "ROLLBACK"
-	case command == "COMMIT":
-		_, err = c.answer(ctx, &queryv1.ExecuteRequest{Sql: p.text})
-	}
-	c.endTransaction() // also when it failed
-	if command == "COMMIT" && err == nil {
-		c.restore(t.lasting)
-	} else {
-		c.restore(t.before)
-	}
-	c.tell()
-	if err == nil {
-		c.complete(command, 0)
-	}
+	c.endTransaction(commit && err == nil)
 	return err
 }
 
-// savepoint runs SAVEPOINT, RELEASE and ROLLBACK TO, the only one that a failed transaction takes.
-func (c *conn) savepoint(ctx context.Context, p *portal) error {
-	switch {
-	case c.tx == nil || c.tx.implicit:
-		return dberr.New(dberr.InvalidOperation, "%s can only be used in transaction blocks", p.command)
-	case p.command == rollbackTo && c.tx.failed && !c.tx.saved:
-		return dberr.New(dberr.NotFound, "savepoint \"%s\" does not exist: the transaction has none", strings.Trim(lastWord(p.text), `";`))
-	case p.command == rollbackTo:
+// savepoint forwards SAVEPOINT, RELEASE and ROLLBACK TO.
+func (c *conn) savepoint(ctx context.Context, a *queryv1.SavepointAction) error {
+	undo := a.GetUndoScope()
+	if undo > 0 {
+		if !c.tx.saved {
+			return dberr.New(dberr.NotFound, "the savepoint no longer exists, because the whole transaction was aborted: send ROLLBACK").With(fieldState, "3B001")
+		}
 		c.tx.failed = false // if this succeeds
 	}
-	if _, err := c.one(ctx, p, nil); err != nil {
+	if err := c.control(ctx, a.GetSql()); err != nil {
 		return err
 	}
-	c.tx.saved = true
-	tag := p.command
-	if tag == rollbackTo {
-		tag = "ROLLBACK"
+	if c.tx.saved = true; undo > 0 {
+		c.closeCursors(func(at *cursor) bool { return at.scope >= undo })
+		c.unlock(func(h *lockHold) bool { return h.scope >= undo })
 	}
-	c.complete(tag, 0)
 	return nil
 }
 
-func lastWord(text string) string {
-	words := strings.Fields(text)
-	return words[len(words)-1]
-}
-
-// endTransaction forgets the transaction; one that was not committed is rolled back.
-func (c *conn) endTransaction() {
-	if c.tx != nil {
-		c.tx.cancel(context.Canceled)
-		c.setTransaction(nil)
-		c.closeCursors(func(at *cursor) bool { return !at.hold })
+// endTransaction forgets the transaction, if there is one, and what lasts only as long. One that was not committed is rolled back.
+func (c *conn) endTransaction(committed bool) {
+	t := c.tx
+	if t == nil {
+		return
 	}
+	t.cancel(context.Canceled)
+	c.setTransaction(nil)
+	if after := c.session.GetCommitted(); committed && after != nil {
+		c.session = after
+	} else {
+		c.session = t.before
+	}
+	for _, at := range c.cursors {
+		if committed && at.hold {
+			at.scope = 0
+		}
+	}
+	c.closeCursors(func(at *cursor) bool { return at.scope > 0 })
+	c.unlockTransaction()
 }
 
 func (c *conn) setTransaction(t *transaction) {
@@ -306,10 +155,4 @@ func (c *conn) txStatus() byte {
 		return 'E'
 	}
 	return 'T'
-}
-
-func (c *conn) warn(state, text string) { c.notice("WARNING", state, text) }
-
-func (c *conn) notice(severity, state, text string) {
-	c.send(&pgproto3.NoticeResponse{Severity: severity, SeverityUnlocalized: severity, Code: state, Message: text})
 }

@@ -2,17 +2,20 @@
 // to another when that one cannot be reached.
 //
 // A call is only made again when that is safe: Execute carries a request id, by which storage knows what was
-// written already; Describe, PlanSubscription and a DoGet that has sent nothing only read. A WriteStream is
+// written already; Describe, PlanSubscription, SessionService and a DoGet that has sent nothing only read. A WriteStream is
 // never made again: which of its batches were written is known to its caller, from the acknowledgements.
 package querypool
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -124,10 +127,16 @@ func (p *Pool) call(ctx context.Context, method string, args, reply any, opts []
 		if err = p.invoke(ctx, n, method, args, reply, opts); err == nil && executes {
 			p.leaders.learn(e, reply)
 		}
-		if err == nil || !dberr.Is(err, dberr.Unavailable) {
+		switch {
+		case err == nil:
+			return nil
+		case lacksMethod(err): // The node is healthy, and serves the calls that it knows.
+			err = dberr.New(dberr.Unavailable, "the query node runs an earlier version: upgrade the query nodes before the gateways (%v)", err)
+		case dberr.Is(err, dberr.Unavailable):
+			p.fail(n)
+		default:
 			return err
 		}
-		p.fail(n)
 		tried = append(tried, n)
 		if !repeatable(args) || ctx.Err() != nil || p.cfg.Now().Sub(began) >= againWithin || !p.another(tried) {
 			return err
@@ -135,6 +144,12 @@ func (p *Pool) call(ctx context.Context, method string, args, reply any, opts []
 		p.retries.Add(1)
 		args = repeated(args)
 	}
+}
+
+// lacksMethod reports whether gRPC itself refused a call, as it does on a node of an earlier version. Errors of our handlers have details.
+func lacksMethod(err error) bool {
+	var refused interface{ GRPCStatus() *status.Status }
+	return errors.As(err, &refused) && refused.GRPCStatus().Code() == codes.Unimplemented && len(refused.GRPCStatus().Details()) == 0
 }
 
 // repeated is a request that says that it was sent before. Requests are shared, so it is a copy.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	genflight "github.com/apache/arrow-go/v18/arrow/flight/gen/flight"
@@ -325,5 +327,27 @@ func TestAnIdempotencyKeyIsForOneRequest(t *testing.T) {
 	}
 	if err := send(2, "INSERT 2"); err != nil {
 		t.Errorf("another key: %v", err)
+	}
+}
+
+// During a rolling upgrade, a call goes to a node that knows its method.
+func TestANodeOfAnEarlierVersionIsPassedOver(t *testing.T) {
+	w, p := newWorld(t, "old", "new")
+	unknown := status.Error(codes.Unimplemented, "unknown service")
+	describe := func() (string, error) {
+		resp, err := queryv1.NewQueryServiceClient(p).Describe(t.Context(), &queryv1.DescribeRequest{})
+		return string(resp.GetSchemaIpc()), err
+	}
+	w.nodes["old"].say(unknown)
+	for range 2 {
+		if name, err := describe(); name != "new" || err != nil {
+			t.Errorf("%q, %v", name, err)
+		}
+	}
+	for answer, want := range map[error]dberr.Code{unknown: dberr.Unavailable, dberr.New(dberr.Unsupported, "LISTEN"): dberr.Unsupported} {
+		w.nodes["new"].say(answer)
+		if _, err := describe(); !dberr.Is(err, want) {
+			t.Errorf("%v, want %s", err, want)
+		}
 	}
 }

@@ -16,11 +16,12 @@ type Gate struct {
 	slots    chan struct{}
 	places   int64 // running and waiting together
 	occupied atomic.Int64
+	stalled  stalledStreams
 }
 
-// New makes a gate for running holders and as many waiting ones as given.
-func New(running, waiting int) *Gate {
-	return &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting)}
+// New makes a gate for running holders and as many waiting ones as given. Beside them, stalled streams may wait for their clients.
+func New(running, waiting, stalled int) *Gate {
+	return &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting), stalled: stalledStreams{most: stalled}}
 }
 
 // Enter waits for a slot and returns the function that gives it back. When the queue is full it

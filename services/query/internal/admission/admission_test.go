@@ -11,7 +11,7 @@ import (
 )
 
 func TestGateBoundsRunningAndWaiting(t *testing.T) {
-	g := New(2, 3)
+	g := New(2, 3, 1)
 	ctx := t.Context()
 	var running, peak atomic.Int64
 	hold := make(chan struct{})
@@ -51,7 +51,7 @@ func TestGateBoundsRunningAndWaiting(t *testing.T) {
 }
 
 func TestWaiterGivesItsPlaceBack(t *testing.T) {
-	g := New(1, 1)
+	g := New(1, 1, 1)
 	leave, err := g.Enter(t.Context())
 	if err != nil {
 		t.Fatal(err)

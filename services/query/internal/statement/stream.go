@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/admission"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/attempt"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
@@ -53,27 +54,39 @@ func notOne(statements int) error {
 		With(dberr.FieldStatements, strconv.Itoa(statements))
 }
 
-// Stream runs a ticket's statement and sends every row. It holds a place among the running statements
-// until the client has read them all; a stalled client is cut off by the statement timeout, as the
-// engine's memory and the snapshot it reads are held as long. An export has no such timeout: the gateway, which alone sends its ticket,
-// cuts off clients that stall.
+// Stream runs a ticket's statement and sends every row. A client that stops reading is cut off by the statement timeout, or earlier if too many others
+// have stopped (admission.Stream), as the engine's memory and the snapshot it reads are held as long. An export has no timeout: the gateway, which alone sends
+// its ticket, cuts off clients that stall.
 func (e *Executor) Stream(ctx context.Context, t *queryv1.StatementTicket, to Sender) error {
-	leave, err := e.Gate.Enter(ctx)
-	if err != nil {
+	return e.Gate.Stream(ctx, t.GetIdentity().GetUserId(), func(ctx context.Context, stream *admission.Stream) error {
+		began := e.Now()
+		if !t.GetUnhurried() {
+			var cancel context.CancelFunc
+			ctx, cancel = e.withTimeout(ctx)
+			defer cancel()
+		}
+		err := timeoutError(ctx, e.sendCurrent(ctx, t, &delivery{to: to, deliver: func(send func() error) error { return stream.Deliver(ctx, send) }}))
+		if e.Observe != nil {
+			e.Observe("STREAM", e.Now().Sub(began), err)
+		}
 		return err
-	}
-	defer leave()
-	began := e.Now()
-	if !t.GetUnhurried() {
-		var cancel context.CancelFunc
-		ctx, cancel = e.withTimeout(ctx)
-		defer cancel()
-	}
-	err = timeoutError(ctx, e.sendCurrent(ctx, t, to))
-	if e.Observe != nil {
-		e.Observe("STREAM", e.Now().Sub(began), err)
-	}
-	return err
+	})
+}
+
+// delivery sends through an admission.Stream.
+type delivery struct {
+	to      Sender
+	deliver func(send func() error) error
+}
+
+// Send is the sender's.
+func (d *delivery) Send(data *flight.FlightData) error {
+	return d.deliver(func() error { return d.to.Send(data) })
+}
+
+// SendMsg is as begunSender's.
+func (d *delivery) SendMsg(m any) error {
+	return d.deliver(func() error { return rowbatch.Forward(d.to, m.(*rowbatch.Message)) })
 }
 
 // sendCurrent is send, again when the catalog has moved on since. A stream that has begun is not begun again.

@@ -343,9 +343,15 @@ type TransactStream = grpc.BidiStreamingServer[queryv1.TransactRequest, queryv1.
 // Describer describes a statement that is being prepared.
 type Describer func(ctx context.Context, e *Executor, req *queryv1.DescribeRequest) (*queryv1.DescribeResponse, error)
 
+// Checker calls run, which executes req, if the statement still has the columns that it was prepared with. e is the executor that the transaction uses.
+type Checker func(ctx context.Context, e *Executor, req *queryv1.ExecuteRequest, run Run) (*queryv1.ExecuteResponse, error)
+
+// Run executes a request.
+type Run func(ctx context.Context, req *queryv1.ExecuteRequest) (*queryv1.ExecuteResponse, error)
+
 // Transact runs one. The first statement is BEGIN. The transaction ends with COMMIT, ROLLBACK, an error or the client's departure; all but the first undo
 // everything. A statement that comes later than transaction_timeout after BEGIN is refused.
-func (e *Executor) Transact(stream TransactStream, describe Describer) error {
+func (e *Executor) Transact(stream TransactStream, describe Describer, checked Checker) error {
 	ctx, cancel := context.WithTimeoutCause(stream.Context(), e.Limits.TransactionTimeout, dberr.New(dberr.Timeout,
 		"the transaction was open longer than allowed (limit transaction_timeout, %s) and is rolled back", e.Limits.TransactionTimeout))
 	defer cancel()
@@ -366,7 +372,7 @@ func (e *Executor) Transact(stream TransactStream, describe Describer) error {
 		if req.GetDescribe() != nil {
 			out.Described, err = describe(ctx, t.open.on(e), req.GetDescribe())
 		} else {
-			out.Response, err = t.run(ctx, req.GetRequest())
+			out.Response, err = checked(ctx, t.open.on(e), req.GetRequest(), t.run)
 		}
 		apart := dberr.FieldOf(err, dberr.FieldApart) != ""
 		if err != nil && !t.ended && (apart || len(t.open.saved) > 0) && ctx.Err() == nil { // the client may go on without the statement, or go back to a savepoint
