@@ -156,7 +156,7 @@ export class Query<Row> implements Feed {
     this.#domain = domain
     this.#staged = undefined
     this.#asked = false
-    this.#loaded = true
+    this.#load()
     this.#tell(this.#rows.replace(rows))
     this.#publishNow()
   }
@@ -322,9 +322,15 @@ export class Query<Row> implements Feed {
   /** Says that the rows are those of the server. */
   current(): void {
     this.#staged = undefined
-    this.#loaded = true
+    this.#load()
     this.#link.works()
     this.#show('live', undefined)
+  }
+
+  /** Unsent writes are drawn only over loaded rows, so the first result is a change even if it is empty. */
+  #load(): void {
+    this.#changed ||= !this.#loaded
+    this.#loaded = true
   }
 
   #tell(changes: readonly Change<Row>[]): void {

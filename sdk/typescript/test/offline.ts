@@ -93,6 +93,29 @@ export function offlineTests(server: () => Server): void {
     await proxy.stop()
   })
 
+  test('an unsent write shows when an empty result arrives after it, from the server or from the store', async t => {
+    const writer = server().client()
+    t.after(() => { writer.close() })
+    await writer.execute('CREATE NAMESPACE IF NOT EXISTS kept; CREATE USER TABLE kept.empty (id TEXT PRIMARY KEY, body TEXT)')
+    const store = new Memory()
+    const read = store.read.bind(store)
+    // Timers fire in order, so the query is drawn once before it is loaded.
+    store.read = prefix => new Promise(resolve => setTimeout(() => { resolve(read(prefix)) }))
+    const noInsert: KalamOptions['fetch'] = (url, init) =>
+      (init.body as string | undefined)?.includes('INSERT') ? Promise.reject(new TypeError('fetch failed')) : fetch(url, init)
+    const shown: Record<string, boolean> = {}
+    for (const id of ['server', 'store']) {
+      const db = server().client({ offline: offline(store), fetch: noInsert })
+      const live = db.live<Note>('SELECT id, body FROM kept.empty')
+      const closed = assert.rejects(db.insert('kept.empty', { id, body: 'unsent' }), { code: 'CLOSED' })
+      shown[id] = (await live.ready()).some(row => row.id === id)
+      db.close()
+      await closed
+      for (const key of store.entries.keys()) if (key.includes('\0w\0')) store.entries.delete(key) // the next page adopts no write
+    }
+    assert.deepEqual(shown, { server: true, store: true })
+  })
+
   test('a page that takes the copy over replaces it in one write', async t => {
     const writer = server().client()
     await writer.execute("CREATE NAMESPACE IF NOT EXISTS kept; CREATE USER TABLE kept.handed (id BIGINT PRIMARY KEY, body TEXT); INSERT INTO kept.handed VALUES (1, 'stays'), (2, 'goes')")
