@@ -104,6 +104,10 @@ SERVER_FLAGS ?= -tags $(TAGS)
 test-sdk: toolchain sdk ## test those packages against a server, and in Chromium if it is installed
 	go build $(SERVER_FLAGS) -o bin/sdk/kalamdb ./services/allinone/cmd/kalamdb
 	cd sdk && KALAMDB_BIN='$(CURDIR)/bin/sdk/kalamdb' npm test --silent
+.PHONY: test-peers
+test-peers: toolchain ## test those packages with the oldest versions of React, AI SDK and others that they accept (sdk/oldest.json)
+	go build $(SERVER_FLAGS) -o bin/sdk/kalamdb ./services/allinone/cmd/kalamdb
+	cd sdk && KALAMDB_BIN='$(CURDIR)/bin/sdk/kalamdb' node oldest.js
 .PHONY: bench-page
 bench-page: toolchain sdk ## measure pages whose 10,000 rows change while somebody types, and RxDB's (SECONDS=30)
 	go build -tags $(TAGS) -o bin/sdk/kalamdb ./services/allinone/cmd/kalamdb
@@ -123,7 +127,7 @@ released: toolchain sdk ## data and programs of released versions work with this
 	tests/released/check.sh '$(RELEASED)' $(SERVER_FLAGS)
 
 .PHONY: check
-check: lint check-mods check-gen check-licenses check-vulns test clients smoke check-deploy k8s-smoke ## everything CI and a reviewer would ask for
+check: lint check-mods check-gen check-licenses check-vulns test test-peers clients smoke check-deploy k8s-smoke ## everything CI and a reviewer would ask for
 
 .PHONY: fmt
 fmt: ## format the code
