@@ -271,7 +271,7 @@ func TestWithdrawnKeyEndsOpenConnections(t *testing.T) {
 	run(t, c, "root", "CREATE NAMESPACE app; CREATE USER TABLE app.messages (id BIGINT PRIMARY KEY)")
 	client := dialKalam(t, c)
 	subscribe := func(token string) kalamv1.KalamService_SubscribeClient {
-		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+token)
+		ctx := metadata.AppendToOutgoingContext(untilEnded(t), "authorization", "Bearer "+token)
 		stream, err := client.Subscribe(ctx, &kalamv1.SubscribeRequest{Sql: "SELECT * FROM app.messages"})
 		if err == nil {
 			_, err = stream.Recv()
@@ -292,7 +292,7 @@ func TestWithdrawnKeyEndsOpenConnections(t *testing.T) {
 		t.Errorf("the subscription ended with %v", err)
 	}
 	for err = nil; err == nil; {
-		_, _, err = socket.Read(t.Context())
+		_, _, err = socket.Read(untilEnded(t))
 	}
 	if websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
 		t.Errorf("the WebSocket ended with %v", err)

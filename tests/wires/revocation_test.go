@@ -29,8 +29,24 @@ func startWithClock(t *testing.T) (c *cluster.Cluster, advance func(time.Duratio
 
 var selectOne = fields{"sql": "SELECT 1"}
 
-func TestATokenFromABackendStaysShort(t *testing.T) {
+// untilEnded is the context of a wait for the server to end a connection. Its deadline turns a connection that stays
+// open into a failure of that test alone.
+func untilEnded(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestATokenFromABackendEndsOnTime(t *testing.T) {
 	c, advance := startWithClock(t)
+	token := bearerOf(wantStatus(t, c, http.StatusOK, "auth/token", basic("backend", password), fields{"user": "alice", "expires_in": 30}))
+	wantStatus(t, c, http.StatusOK, "sql", token, selectOne)
+	advance(30 * time.Second)
+	wantStatus(t, c, http.StatusUnauthorized, "sql", token, selectOne)
+}
+
+func TestATokenFromABackendStaysShort(t *testing.T) {
+	c := startAccounts(t, nil)
 	token := bearerOf(wantStatus(t, c, http.StatusOK, "auth/token", basic("backend", password), fields{"user": "alice", "expires_in": 30}))
 	newPassword := fields{"sql": "ALTER USER alice SET PASSWORD 'another password'"}
 	wantStatus(t, c, http.StatusForbidden, "sql", token, newPassword)
@@ -38,53 +54,85 @@ func TestATokenFromABackendStaysShort(t *testing.T) {
 	wantStatus(t, c, http.StatusForbidden, "auth/token", token, fields{"user": "alice"})
 	wantStatus(t, c, http.StatusForbidden, "auth/keys", token, fields{"user": "alice", "name": "k"})
 	wantStatus(t, c, http.StatusOK, "sql", token, selectOne)
-	advance(30 * time.Second)
-	wantStatus(t, c, http.StatusUnauthorized, "sql", token, selectOne)
 	login := wantStatus(t, c, http.StatusOK, "auth/login", "", fields{"user": "alice", "password": password})
 	wantStatus(t, c, http.StatusOK, "sql", bearerOf(login), newPassword)
 }
 
-func TestAnAPIKeyTakesItsTokensAndConnectionsWithIt(t *testing.T) {
-	for _, how := range []string{"expires", "is dropped", "loses its account"} {
+// keyEndings are the ways in which the key of workerKey stops being valid.
+var keyEndings = []string{"expires", "is dropped", "loses its account"}
+
+// workerKey starts a server with the service account worker, and returns an API key of it that lasts an hour.
+func workerKey(t *testing.T) (c *cluster.Cluster, key string, end func(how string)) {
+	c, advance := startWithClock(t)
+	run(t, c, "root", "CREATE USER worker WITH OAUTH ROLE service")
+	key = wantStatus(t, c, http.StatusOK, "auth/keys", basic("boss", password), fields{"user": "worker", "name": "k", "expires_in": 3600})["key"].(string)
+	return c, key, func(how string) {
+		switch how {
+		case "expires":
+			advance(time.Hour)
+		case "is dropped":
+			deleteKey(t, c, "user=worker&name=k")
+		default:
+			rowsAs(t, c, basic("boss", password), "DROP USER worker")
+		}
+	}
+}
+
+func connectWithKey(t *testing.T, c *cluster.Cluster, key string) *pgx.Conn {
+	t.Helper()
+	pg, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://worker:%s@%s/app", key, c.Gateway.PGAddr()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = pg.Close(context.Background()) })
+	return pg
+}
+
+func TestAnAPIKeyTakesItsTokensWithIt(t *testing.T) {
+	request := fields{"user": "alice", "expires_in": 7200}
+	for _, how := range keyEndings {
 		t.Run(how, func(t *testing.T) {
-			c, advance := startWithClock(t)
-			run(t, c, "root", "CREATE USER worker WITH OAUTH ROLE service")
-			key := wantStatus(t, c, http.StatusOK, "auth/keys", basic("boss", password), fields{"user": "worker", "name": "k", "expires_in": 60})["key"].(string)
-			token := wantStatus(t, c, http.StatusOK, "auth/token", "Bearer "+key, fields{"user": "alice", "expires_in": 3600})
-			other := wantStatus(t, c, http.StatusOK, "auth/token", basic("backend", password), fields{"user": "alice", "expires_in": 3600})
+			c, key, end := workerKey(t)
+			token := wantStatus(t, c, http.StatusOK, "auth/token", "Bearer "+key, request)
+			other := wantStatus(t, c, http.StatusOK, "auth/token", basic("backend", password), request)
 			socket := subscribeByWebSocket(t, c, token["access_token"])
-			pg, err := pgx.Connect(t.Context(), fmt.Sprintf("postgres://worker:%s@%s/app", key, c.Gateway.PGAddr()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = pg.Close(context.Background()) }()
-			// The password and the logins of the account are independent of its keys.
-			wantStatus(t, c, http.StatusOK, "auth/logout", "Bearer "+key, nil)
-			wantStatus(t, c, http.StatusOK, "sql", bearerOf(token), selectOne)
-			if _, err := pg.Exec(t.Context(), "SELECT 1"); err != nil {
-				t.Errorf("the connection after a logout: %v", err)
-			}
-			switch how {
-			case "expires":
-				advance(time.Minute)
-			case "is dropped":
-				deleteKey(t, c, "user=worker&name=k")
-			default:
-				rowsAs(t, c, basic("boss", password), "DROP USER worker")
-			}
+			end(how)
 			wantStatus(t, c, http.StatusUnauthorized, "sql", bearerOf(token), selectOne)
 			wantStatus(t, c, http.StatusOK, "sql", bearerOf(other), selectOne)
 			fill(t, c, 1, 1)
 			wantNoChange(t, socket)
+		})
+	}
+}
+
+func TestAnAPIKeyTakesItsConnectionsWithIt(t *testing.T) {
+	for _, how := range keyEndings {
+		t.Run(how, func(t *testing.T) {
+			c, key, end := workerKey(t)
+			pg := connectWithKey(t, c, key)
+			end(how)
+			var err error
 			if how == "expires" { // Timers follow the real clock, so only a statement notices the advanced one.
 				_, err = pg.Exec(t.Context(), "SELECT 1")
 			} else {
-				err = pg.PgConn().WaitForNotification(t.Context())
+				err = pg.PgConn().WaitForNotification(untilEnded(t))
 			}
 			if !strings.HasPrefix(state(err), "28") {
-				t.Errorf("the connection ended with %v", err)
+				t.Errorf("got %v, want the connection to end with an error of class 28", err)
 			}
 		})
+	}
+}
+
+// The logins of an account are independent of its keys.
+func TestAnAPIKeyOutlastsALogout(t *testing.T) {
+	c, key, _ := workerKey(t)
+	token := wantStatus(t, c, http.StatusOK, "auth/token", "Bearer "+key, fields{"user": "alice"})
+	pg := connectWithKey(t, c, key)
+	wantStatus(t, c, http.StatusOK, "auth/logout", "Bearer "+key, nil)
+	wantStatus(t, c, http.StatusOK, "sql", bearerOf(token), selectOne)
+	if _, err := pg.Exec(t.Context(), "SELECT 1"); err != nil {
+		t.Errorf("the connection after a logout: %v", err)
 	}
 }
 

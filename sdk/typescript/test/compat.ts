@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { test, type TestContext } from 'node:test'
 import init, {
   Auth, buildAuthHeader, ChangeType, createClient, createLiveQueryDescriptor, createRawSqlLiveDescriptor, isAuthenticated, KalamClient, KalamCellValue, KalamDBClient,
   LogLevel, MessageType, resolveAuthProviderWithRetry, SeqId, type ControllerSnapshot, type KalamChange, type LiveCheckpoint, type RowData, type ServerMessage,
@@ -87,6 +87,34 @@ export function compatTests(server: () => Server): void {
     await client.unsubscribeAll()
     assert.equal(client.getSubscriptionCount(), 0)
     await client.shutdown()
+  })
+
+  /** Returns a client, and a query of a new table with three rows. */
+  const withRows = async (t: TestContext, table: string) => {
+    const client = createClient({ url: server().url, authProvider: () => Auth.basic('root', password) })
+    t.after(() => client.shutdown())
+    await client.query(`CREATE NAMESPACE IF NOT EXISTS support; CREATE USER TABLE ${table} (id INT PRIMARY KEY, body TEXT)`)
+    await client.query(`INSERT INTO ${table} VALUES (1, 'one'), (2, 'two'), (3, 'three')`)
+    return { client, sql: `SELECT id, body FROM ${table}` }
+  }
+
+  test('liveEvents with lastRows begins with the last rows', async t => {
+    const { client, sql } = await withRows(t, 'support.last_rows')
+    const events: ServerMessage[] = []
+    const inserted = heard<ServerMessage>(event => event.change_type === 'insert')
+    await client.liveEvents(sql, event => { events.push(event); inserted.call(event) }, { lastRows: 2 })
+    await client.insert('support.last_rows', { id: 4, body: 'four' })
+    await inserted.found
+    assert.deepEqual(events.flatMap(event => event.rows ?? []).map(row => String(row['body'])), ['two', 'three', 'four'])
+  })
+
+  test('the cells of an event have asString()', async t => {
+    const { client, sql } = await withRows(t, 'support.cells')
+    const updated = heard<ServerMessage>(event => event.change_type === 'update')
+    await client.liveEvents(sql, updated.call)
+    await client.update('support.cells', 1, { body: 'first' })
+    const { rows, old_values } = await updated.found
+    assert.deepEqual([rows?.[0]?.['body']?.asString(), old_values?.[0]?.['body']?.asString()], ['first', 'one'])
   })
 
   test('legacy events, keys, descriptors and logins', async () => {

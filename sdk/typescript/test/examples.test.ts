@@ -82,23 +82,34 @@ describe('examples and templates', { skip: chromiumPath() ? false : 'needs chrom
       })
       await submit(ahead, 'name', 'ann')
       await submit(behind, 'name', 'bob')
-      await submit(ahead, 'body', 'question')
-      await behind.waitForSelector('li :text("question")')
-      await submit(behind, 'body', 'reply')
-      await ahead.waitForSelector('li :text("reply")')
-      assert.deepEqual(await ahead.locator('li p').allTextContents(), ['question', 'reply'])
+
+      await t.test('a reply stands below its question', async () => {
+        await submit(ahead, 'body', 'question')
+        await behind.waitForSelector('li :text("question")')
+        await submit(behind, 'body', 'reply')
+        await ahead.waitForSelector('li :text("reply")')
+        assert.deepEqual(await ahead.locator('li p').allTextContents(), ['question', 'reply'])
+      })
 
       await submit(ahead, 'room', 'A room with a name too long for a phone')
       await ahead.waitForSelector('h2:has-text("too long")')
       await ahead.waitForSelector(':text("No messages yet")')
       proxy.refuse()
-      await ahead.waitForSelector('[role=status]:has-text("Offline")')
+      await ahead.getByText(/Offline|:\/\//).first().waitFor() // the page has noticed, in the right way or the wrong one
       for (const body of ['one', 'two', 'three']) await submit(ahead, 'body', body)
       await ahead.waitForSelector('li :text("three")')
-      assert.deepEqual(await ahead.locator('li p').allTextContents(), ['one', 'two', 'three'])
-      assert.doesNotMatch(await ahead.innerText('body'), /:\/\//)
-      assert.ok(((await ahead.locator('h2').boundingBox())?.height ?? Infinity) < 40, 'the title takes one line')
-      assert.equal(await ahead.evaluate(() => document.documentElement.scrollWidth), phone.width)
+      await t.test('unsent messages keep their order', async () => {
+        assert.deepEqual(await ahead.locator('li p').allTextContents(), ['one', 'two', 'three'])
+      })
+      await t.test('the page says that it is offline, and shows no URL', async () => {
+        assert.doesNotMatch(await ahead.innerText('body'), /:\/\//)
+        await ahead.waitForSelector('[role=status]:has-text("Offline")')
+      })
+      await t.test('the title takes one line, and the page is as wide as the screen', async () => {
+        const height = (await ahead.locator('h2').boundingBox())?.height ?? Infinity
+        assert.ok(height < 40, `the title is ${height} pixels high`)
+        assert.equal(await ahead.evaluate(() => document.documentElement.scrollWidth), phone.width)
+      })
       await assertNoUserDDL(namespace)
     })
   }
@@ -111,7 +122,9 @@ describe('examples and templates', { skip: chromiumPath() ? false : 'needs chrom
       const result = <T>(request: IDBRequest<T>) => new Promise<T>(resolve => { request.onsuccess = () => { resolve(request.result) } })
       const disk = await result(indexedDB.open('kalamdb'))
       const saved = async () => JSON.stringify(await result(disk.transaction('kept').objectStore('kept').getAll())).includes('data_type')
-      while (!(await caches.match('/', { ignoreVary: true })) || !(await saved())) await new Promise(resolve => setTimeout(resolve, 20))
+      const ready = async () => (await caches.match('/', { ignoreVary: true })) && saved()
+      const giveUp = Date.now() + 120_000 // the second visit then fails, and shows what is missing
+      while (!(await ready()) && Date.now() < giveUp) await new Promise(resolve => setTimeout(resolve, 20))
       disk.close()
     })
     await first.close()
