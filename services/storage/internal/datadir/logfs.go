@@ -37,17 +37,23 @@ func (l logFS) Create(path string, category vfs.DiskWriteCategory) (vfs.File, er
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &logFile{File: f, path: path, made: made, dir: l.dir}, nil
+	w, err := openLogWriter(path)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &logFile{File: f, writer: w, path: path, made: made, dir: l.dir}, nil
 }
 
 // Unwrap is the file system below.
 func (l logFS) Unwrap() vfs.FS { return l.FS }
 
+// logFile is written by its writer, and synced through the file that Pebble would use: a sync covers all descriptors of a file.
 type logFile struct {
 	vfs.File
-	path string
-	made os.FileInfo
-	dir  *Dir
+	writer *logWriter
+	path   string
+	made   os.FileInfo
+	dir    *Dir
 }
 
 // Preallocate reserves space, and lets the file count as so long at once: a sync then has data to write and no new length, which saves about a fifth of its
@@ -59,11 +65,38 @@ func (f *logFile) Preallocate(offset, length int64) error {
 	return syscall.Ftruncate(int(f.Fd()), offset+length)
 }
 
+// Write appends to the log.
+func (f *logFile) Write(p []byte) (int, error) { return f.writer.Write(p) }
+
 // Sync makes durable what was written.
-func (f *logFile) Sync() error { return f.there(f.File.Sync()) }
+func (f *logFile) Sync() error {
+	if err := f.writer.flush(); err != nil {
+		return err
+	}
+	return f.there(f.File.Sync())
+}
 
 // SyncData does, without the file's times.
-func (f *logFile) SyncData() error { return f.there(f.File.SyncData()) }
+func (f *logFile) SyncData() error {
+	if err := f.writer.flush(); err != nil {
+		return err
+	}
+	return f.there(f.File.SyncData())
+}
+
+// SyncTo starts to sync a prefix of the log.
+func (f *logFile) SyncTo(length int64) (fullSync bool, err error) {
+	if err := f.writer.flush(); err != nil {
+		return false, err
+	}
+	return f.File.SyncTo(length)
+}
+
+// Close closes both descriptors.
+func (f *logFile) Close() error {
+	err := f.writer.Close()
+	return errors.Join(err, f.File.Close())
+}
 
 // there adds to the outcome of a sync whether the next start would find the file.
 func (f *logFile) there(err error) error {
