@@ -28,6 +28,7 @@ type reader struct {
 	bad bool
 	// lists is room for those of many rows.
 	lists [][]byte
+	made  int // lists so far
 }
 
 func (r *reader) fail() { r.bad, r.src = true, nil }
@@ -117,11 +118,10 @@ func (r *reader) list() [][]byte {
 	return l
 }
 
-// room is a list of n. That of the first row is made alone, as most entries have no other.
+// room is a list of n. The first ones are made alone, as most entries have one row, which has two lists.
 func (r *reader) room(n int) [][]byte {
-	const rows = 256
-	if r.lists == nil {
-		r.lists = [][]byte{}
+	const alone, rows = 4, 256
+	if r.made++; r.made <= alone {
 		return make([][]byte, n)
 	}
 	if len(r.lists) < n {

@@ -353,3 +353,23 @@ func (b *Batch) setEntries(keys [][]byte, seq uint64, key []byte) error {
 	}
 	return nil
 }
+
+// SizeHint is about the size of an encoded entry that writes rows, so that its buffer need not grow.
+func SizeHint(e Entry) int {
+	const header, perRow, perKey = 64, 24, 2 // lengths, numbers and flags
+	w, ok := e.(*Write)
+	if !ok {
+		return header
+	}
+	n := header + len(w.User)
+	for i := range w.Rows {
+		r := &w.Rows[i]
+		n += perRow + len(r.Key) + len(r.Row) + len(r.OldRow)
+		for _, keys := range [...][][]byte{r.UniqueDropped, r.UniqueSet} {
+			for _, k := range keys {
+				n += perKey + len(k)
+			}
+		}
+	}
+	return n
+}

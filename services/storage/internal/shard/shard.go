@@ -141,9 +141,9 @@ type Shard struct {
 	// waiting guards pending. It is not propose, as apply must never wait for a proposer.
 	waiting sync.Mutex
 	pending map[uint64]*Pending // by first _seq
-	// failing carries every proposal to answerFailures, which closing ends.
-	failing chan proposal
-	closing sync.Once
+	// proposed has a token for answerFailures after a proposal. closing ends it.
+	proposed chan struct{}
+	closing  sync.Once
 	// work are the shard's goroutines. They watch life, which Close ends before it waits for them.
 	work background.Group
 	life context.Context
@@ -158,7 +158,7 @@ func New(id uint32, shards shardmap.Map, n Node) (*Shard, error) {
 	}
 	s := &Shard{Node: n, id: id, shards: shards, highest: tops, requests: requests{flight: map[requestid.ID]*attempt{}}, slots: newInFlightSlots(),
 		bytes: semaphore.NewWeighted(inFlightBytesMax), pending: map[uint64]*Pending{},
-		failing: make(chan proposal, raftgroup.ApplyQueueMax), steady: storeread.Steady{DB: n.DB}}
+		proposed: make(chan struct{}, 1), steady: storeread.Steady{DB: n.DB}}
 	s.attached = make(chan struct{})
 	s.segmentChanges.start()
 	s.life, s.end = context.WithCancel(context.Background())
@@ -342,7 +342,7 @@ func (s *Shard) Close(ctx context.Context) error {
 		s.propose.Lock()
 		defer s.propose.Unlock()
 		s.closed = true
-		close(s.failing)
+		close(s.proposed)
 		s.work.Close()
 		s.end()
 	})

@@ -4,8 +4,10 @@ package shard
 // decide.go turn it into the rows to store, and puts these into the log as one entry. It answers once the entry is applied here.
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +49,9 @@ type Pending struct {
 	// acks are messages that are done with the write; nil: there are none.
 	acks Acknowledging
 
+	// future is Raft's, once the entry is proposed. It is set under Shard.waiting.
+	future raft.ApplyFuture
+
 	// since is when a short write went into the log.
 	since time.Time
 
@@ -58,12 +63,6 @@ type Pending struct {
 	err      error
 	position uint64
 	index    uint64
-}
-
-// proposal is a future whose failure must reach its Pending.
-type proposal struct {
-	future  raft.ApplyFuture
-	pending *Pending
 }
 
 // BeginWrite decides a write and puts it into the log. Writes begun one after the other are logged in that order. What it refuses has had no
@@ -155,8 +154,8 @@ func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads [
 	}
 	var encoded []byte
 	p.plan.work.Rows(len(d.out), func() {
-		const each = 32 // bytes of a row beside its key and values
-		encoded = entry.Append(make([]byte, 0, p.plan.bytes+each*len(d.out)), entry.Header{Term: term}, s.logged(pend, d))
+		e := s.logged(pend, d)
+		encoded = entry.Append(make([]byte, 0, entry.SizeHint(e)), entry.Header{Term: term}, e)
 	})
 	err = s.logWrite(ctx, pend, term, encoded, reads)
 	pend.write = entry.Write{} // it is encoded
@@ -302,35 +301,58 @@ func (s *Shard) log(pend *Pending, encoded []byte, e entry.Entry, reads []tableR
 	s.waiting.Lock()
 	s.pending[pend.first] = pend
 	s.waiting.Unlock()
-	s.failing <- proposal{s.group.Load().Propose(encoded), pend}
+	future := s.group.Load().Propose(encoded)
+	s.waiting.Lock()
+	pend.future = future
+	s.waiting.Unlock()
+	select {
+	case s.proposed <- struct{}{}:
+	default: // the next round of answerFailures has not begun, and will find it
+	}
 	return nil
 }
 
-// failurePause is how much later a write may hear that its entry failed. Without it a goroutine would wake for each write, and again when that is done,
-// to find that there is nothing to tell.
-const failurePause = 2 * time.Millisecond
+// failurePause is how much later a write may hear that Raft has failed its entry, which happens when leadership ends.
+// Almost all writes are applied within the pause, and cost no wake-up of another goroutine.
+const failurePause = 10 * time.Millisecond
 
 // answerFailures tells writes whose entry failed. Those that succeed have been answered by apply
 // before, without waiting for this goroutine.
 func (s *Shard) answerFailures() {
-	for p := range s.failing {
-		time.Sleep(failurePause)
-		s.answerFailure(p)
-		for range len(s.failing) {
-			s.answerFailure(<-s.failing)
+	for range s.proposed {
+		select {
+		case <-time.After(failurePause):
+		case <-s.life.Done():
+		}
+		for _, p := range s.unanswered() {
+			s.answerFailure(p)
 		}
 	}
 }
 
-func (s *Shard) answerFailure(p proposal) {
+// unanswered are the writes that were proposed and are not applied, in the order of the log.
+func (s *Shard) unanswered() []*Pending {
+	s.waiting.Lock()
+	defer s.waiting.Unlock()
+	var list []*Pending
+	for _, p := range s.pending {
+		if p.future != nil {
+			list = append(list, p)
+		}
+	}
+	slices.SortFunc(list, func(a, b *Pending) int { return cmp.Compare(a.first, b.first) })
+	return list
+}
+
+func (s *Shard) answerFailure(p *Pending) {
 	err := p.future.Error()
 	if err == nil {
 		err, _ = p.future.Response().(error)
 	} else {
 		err = s.proposeFailed(err)
 	}
-	if _, ours := s.take(p.pending.first); ours {
-		p.pending.finish(err)
+	if _, ours := s.take(p.first); ours {
+		p.finish(err)
 	}
 }
 
