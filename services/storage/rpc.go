@@ -239,6 +239,15 @@ func (s *service) RunPlan(ctx context.Context, req *storagev1.RunPlanRequest) (*
 	return &storagev1.RunPlanResponse{Result: rows}, nil
 }
 
+// GetRow returns one row by its primary key.
+func (s *service) GetRow(ctx context.Context, req *storagev1.GetRowRequest) (*storagev1.GetRowResponse, error) {
+	r, err := s.replicas.Find(req.GetShard())
+	if err != nil {
+		return nil, err
+	}
+	return r.Shard.GetRow(ctx, req)
+}
+
 // Watch serves partition watches.
 func (s *service) Watch(stream grpc.BidiStreamingServer[storagev1.WatchRequest, storagev1.WatchResponse]) error {
 	return s.watches.Watch(stream)

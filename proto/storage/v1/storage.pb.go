@@ -1929,6 +1929,155 @@ func (x *WriteResponse) GetPosition() uint64 {
 	return 0
 }
 
+// GetRowRequest names a row as a WriteRequest does. No policy is applied to the row.
+type GetRowRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Identity *v1.Identity           `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	Shard    uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
+	// As in WriteRequest.
+	UserId         string `protobuf:"bytes,3,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	CatalogVersion uint64 `protobuf:"varint,4,opt,name=catalog_version,json=catalogVersion,proto3" json:"catalog_version,omitempty"`
+	TableId        uint32 `protobuf:"varint,5,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	// Another version than the table's is answered with SchemaChanged.
+	SchemaVersion uint32 `protobuf:"varint,6,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"`
+	// A row that has the columns of the primary key, encoded by internal/rowcodec.
+	Key           []byte `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRowRequest) Reset() {
+	*x = GetRowRequest{}
+	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRowRequest) ProtoMessage() {}
+
+func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
+func (*GetRowRequest) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *GetRowRequest) GetIdentity() *v1.Identity {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
+}
+
+func (x *GetRowRequest) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *GetRowRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *GetRowRequest) GetCatalogVersion() uint64 {
+	if x != nil {
+		return x.CatalogVersion
+	}
+	return 0
+}
+
+func (x *GetRowRequest) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *GetRowRequest) GetSchemaVersion() uint32 {
+	if x != nil {
+		return x.SchemaVersion
+	}
+	return 0
+}
+
+func (x *GetRowRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+type GetRowResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Encoded by internal/rowcodec. Empty if the row does not exist or is deleted.
+	Row           []byte `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
+	Seq           uint64 `protobuf:"fixed64,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRowResponse) Reset() {
+	*x = GetRowResponse{}
+	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRowResponse) ProtoMessage() {}
+
+func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
+func (*GetRowResponse) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *GetRowResponse) GetRow() []byte {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *GetRowResponse) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
 type CheckCommitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commit        *CommitRequest         `protobuf:"bytes,1,opt,name=commit,proto3" json:"commit,omitempty"`
@@ -1938,7 +2087,7 @@ type CheckCommitRequest struct {
 
 func (x *CheckCommitRequest) Reset() {
 	*x = CheckCommitRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1950,7 +2099,7 @@ func (x *CheckCommitRequest) String() string {
 func (*CheckCommitRequest) ProtoMessage() {}
 
 func (x *CheckCommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1963,7 +2112,7 @@ func (x *CheckCommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommitRequest.ProtoReflect.Descriptor instead.
 func (*CheckCommitRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{23}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CheckCommitRequest) GetCommit() *CommitRequest {
@@ -1981,7 +2130,7 @@ type CheckCommitResponse struct {
 
 func (x *CheckCommitResponse) Reset() {
 	*x = CheckCommitResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2142,7 @@ func (x *CheckCommitResponse) String() string {
 func (*CheckCommitResponse) ProtoMessage() {}
 
 func (x *CheckCommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2155,7 @@ func (x *CheckCommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommitResponse.ProtoReflect.Descriptor instead.
 func (*CheckCommitResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{24}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{26}
 }
 
 type CommitRequest struct {
@@ -2024,7 +2173,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_storage_v1_storage_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2185,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_storage_v1_storage_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2198,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{25}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommitRequest) GetWrite() *WriteRequest {
@@ -2084,7 +2233,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_storage_v1_storage_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2245,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_storage_v1_storage_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2258,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{26}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -2137,7 +2286,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_storage_v1_storage_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2149,7 +2298,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_storage_v1_storage_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2162,7 +2311,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{27}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CommitResponse) GetWrite() *WriteResponse {
@@ -2192,7 +2341,7 @@ type TableWriteResult struct {
 
 func (x *TableWriteResult) Reset() {
 	*x = TableWriteResult{}
-	mi := &file_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_storage_v1_storage_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2353,7 @@ func (x *TableWriteResult) String() string {
 func (*TableWriteResult) ProtoMessage() {}
 
 func (x *TableWriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_storage_v1_storage_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2366,7 @@ func (x *TableWriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWriteResult.ProtoReflect.Descriptor instead.
 func (*TableWriteResult) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{28}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TableWriteResult) GetRowsAffected() uint64 {
@@ -2250,7 +2399,7 @@ type WriteStreamRequest struct {
 
 func (x *WriteStreamRequest) Reset() {
 	*x = WriteStreamRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_storage_v1_storage_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2411,7 @@ func (x *WriteStreamRequest) String() string {
 func (*WriteStreamRequest) ProtoMessage() {}
 
 func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_storage_v1_storage_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2424,7 @@ func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamRequest.ProtoReflect.Descriptor instead.
 func (*WriteStreamRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{29}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *WriteStreamRequest) GetRequest() *WriteRequest {
@@ -2296,7 +2445,7 @@ type WriteStreamResponse struct {
 
 func (x *WriteStreamResponse) Reset() {
 	*x = WriteStreamResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_storage_v1_storage_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2457,7 @@ func (x *WriteStreamResponse) String() string {
 func (*WriteStreamResponse) ProtoMessage() {}
 
 func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_storage_v1_storage_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2470,7 @@ func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamResponse.ProtoReflect.Descriptor instead.
 func (*WriteStreamResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{30}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WriteStreamResponse) GetResponse() *WriteResponse {
@@ -2351,7 +2500,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2512,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2525,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{31}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Error) GetCode() string {
@@ -2446,7 +2595,7 @@ type ScanRequest struct {
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2607,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2620,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{32}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ScanRequest) GetIdentity() *v1.Identity {
@@ -2640,7 +2789,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2801,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2814,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PlanRequest) GetIdentity() *v1.Identity {
@@ -2775,7 +2924,7 @@ type PlanTable struct {
 
 func (x *PlanTable) Reset() {
 	*x = PlanTable{}
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2936,7 @@ func (x *PlanTable) String() string {
 func (*PlanTable) ProtoMessage() {}
 
 func (x *PlanTable) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2949,7 @@ func (x *PlanTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanTable.ProtoReflect.Descriptor instead.
 func (*PlanTable) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PlanTable) GetShard() uint32 {
@@ -2840,7 +2989,7 @@ type RunPlanRequest struct {
 
 func (x *RunPlanRequest) Reset() {
 	*x = RunPlanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2852,7 +3001,7 @@ func (x *RunPlanRequest) String() string {
 func (*RunPlanRequest) ProtoMessage() {}
 
 func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2865,7 +3014,7 @@ func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlanRequest.ProtoReflect.Descriptor instead.
 func (*RunPlanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RunPlanRequest) GetPlan() *PlanRequest {
@@ -2884,7 +3033,7 @@ type RunPlanResponse struct {
 
 func (x *RunPlanResponse) Reset() {
 	*x = RunPlanResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2896,7 +3045,7 @@ func (x *RunPlanResponse) String() string {
 func (*RunPlanResponse) ProtoMessage() {}
 
 func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2909,7 +3058,7 @@ func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlanResponse.ProtoReflect.Descriptor instead.
 func (*RunPlanResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RunPlanResponse) GetResult() *ReadResponse {
@@ -2929,7 +3078,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3090,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3103,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReadRequest) GetScan() *ScanRequest {
@@ -2984,7 +3133,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3145,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3158,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReadResponse) GetRows() []byte {
@@ -3047,7 +3196,7 @@ type RowForm struct {
 
 func (x *RowForm) Reset() {
 	*x = RowForm{}
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3059,7 +3208,7 @@ func (x *RowForm) String() string {
 func (*RowForm) ProtoMessage() {}
 
 func (x *RowForm) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3072,7 +3221,7 @@ func (x *RowForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowForm.ProtoReflect.Descriptor instead.
 func (*RowForm) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RowForm) GetFormat() RowFormat {
@@ -3109,7 +3258,7 @@ type ScanHeader struct {
 
 func (x *ScanHeader) Reset() {
 	*x = ScanHeader{}
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3121,7 +3270,7 @@ func (x *ScanHeader) String() string {
 func (*ScanHeader) ProtoMessage() {}
 
 func (x *ScanHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3134,7 +3283,7 @@ func (x *ScanHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanHeader.ProtoReflect.Descriptor instead.
 func (*ScanHeader) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ScanHeader) GetPosition() uint64 {
@@ -3171,7 +3320,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3183,7 +3332,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3196,7 +3345,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -3259,7 +3408,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3420,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3433,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Growth) GetColumnId() uint32 {
@@ -3314,7 +3463,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3475,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3488,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WatchRequest) GetRequest() isWatchRequest_Request {
@@ -3410,7 +3559,7 @@ type WatchAdd struct {
 
 func (x *WatchAdd) Reset() {
 	*x = WatchAdd{}
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3422,7 +3571,7 @@ func (x *WatchAdd) String() string {
 func (*WatchAdd) ProtoMessage() {}
 
 func (x *WatchAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3435,7 +3584,7 @@ func (x *WatchAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAdd.ProtoReflect.Descriptor instead.
 func (*WatchAdd) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WatchAdd) GetWatchId() uint64 {
@@ -3531,7 +3680,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3692,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3705,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchResponse) GetEvent() isWatchResponse_Event {
@@ -3659,7 +3808,7 @@ type Flushed struct {
 
 func (x *Flushed) Reset() {
 	*x = Flushed{}
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3820,7 @@ func (x *Flushed) String() string {
 func (*Flushed) ProtoMessage() {}
 
 func (x *Flushed) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3833,7 @@ func (x *Flushed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flushed.ProtoReflect.Descriptor instead.
 func (*Flushed) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Flushed) GetWatchId() uint64 {
@@ -3712,7 +3861,7 @@ type WatchStarted struct {
 
 func (x *WatchStarted) Reset() {
 	*x = WatchStarted{}
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3873,7 @@ func (x *WatchStarted) String() string {
 func (*WatchStarted) ProtoMessage() {}
 
 func (x *WatchStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3886,7 @@ func (x *WatchStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStarted.ProtoReflect.Descriptor instead.
 func (*WatchStarted) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WatchStarted) GetWatchId() uint64 {
@@ -3764,7 +3913,7 @@ type ChangeBatch struct {
 
 func (x *ChangeBatch) Reset() {
 	*x = ChangeBatch{}
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3776,7 +3925,7 @@ func (x *ChangeBatch) String() string {
 func (*ChangeBatch) ProtoMessage() {}
 
 func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3789,7 +3938,7 @@ func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBatch.ProtoReflect.Descriptor instead.
 func (*ChangeBatch) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ChangeBatch) GetWatchId() uint64 {
@@ -3821,7 +3970,7 @@ type WatchEnded struct {
 
 func (x *WatchEnded) Reset() {
 	*x = WatchEnded{}
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +3982,7 @@ func (x *WatchEnded) String() string {
 func (*WatchEnded) ProtoMessage() {}
 
 func (x *WatchEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +3995,7 @@ func (x *WatchEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEnded.ProtoReflect.Descriptor instead.
 func (*WatchEnded) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WatchEnded) GetWatchId() uint64 {
@@ -3888,7 +4037,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3900,7 +4049,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3913,7 +4062,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Progress) GetShard() uint32 {
@@ -3942,7 +4091,7 @@ type TableStatsRequest struct {
 
 func (x *TableStatsRequest) Reset() {
 	*x = TableStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3954,7 +4103,7 @@ func (x *TableStatsRequest) String() string {
 func (*TableStatsRequest) ProtoMessage() {}
 
 func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3967,7 +4116,7 @@ func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsRequest.ProtoReflect.Descriptor instead.
 func (*TableStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TableStatsRequest) GetTableId() uint32 {
@@ -4003,7 +4152,7 @@ type TableStatsResponse struct {
 
 func (x *TableStatsResponse) Reset() {
 	*x = TableStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4015,7 +4164,7 @@ func (x *TableStatsResponse) String() string {
 func (*TableStatsResponse) ProtoMessage() {}
 
 func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4028,7 +4177,7 @@ func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsResponse.ProtoReflect.Descriptor instead.
 func (*TableStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TableStatsResponse) GetHotBytesEstimate() uint64 {
@@ -4088,7 +4237,7 @@ type NodeStatsRequest struct {
 
 func (x *NodeStatsRequest) Reset() {
 	*x = NodeStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4100,7 +4249,7 @@ func (x *NodeStatsRequest) String() string {
 func (*NodeStatsRequest) ProtoMessage() {}
 
 func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4113,7 +4262,7 @@ func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
 }
 
 type NodeStatsResponse struct {
@@ -4126,7 +4275,7 @@ type NodeStatsResponse struct {
 
 func (x *NodeStatsResponse) Reset() {
 	*x = NodeStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4287,7 @@ func (x *NodeStatsResponse) String() string {
 func (*NodeStatsResponse) ProtoMessage() {}
 
 func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4300,7 @@ func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodeStatsResponse) GetMetrics() map[string]string {
@@ -4175,7 +4324,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4336,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4349,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PurgeRequest) GetShard() uint32 {
@@ -4239,7 +4388,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4400,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4413,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
 }
 
 type FlushRequest struct {
@@ -4281,7 +4430,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4442,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4455,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FlushRequest) GetShard() uint32 {
@@ -4351,7 +4500,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4363,7 +4512,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4376,7 +4525,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *FlushResponse) GetRows() uint64 {
@@ -4421,7 +4570,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4582,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4595,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CompactRequest) GetShard() uint32 {
@@ -4495,7 +4644,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4507,7 +4656,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4520,7 +4669,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CompactResponse) GetSegmentsRemoved() uint64 {
@@ -4580,7 +4729,7 @@ type ListManifestsRequest struct {
 
 func (x *ListManifestsRequest) Reset() {
 	*x = ListManifestsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4741,7 @@ func (x *ListManifestsRequest) String() string {
 func (*ListManifestsRequest) ProtoMessage() {}
 
 func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4754,7 @@ func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsRequest.ProtoReflect.Descriptor instead.
 func (*ListManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListManifestsRequest) GetShard() uint32 {
@@ -4646,7 +4795,7 @@ type ListManifestsResponse struct {
 
 func (x *ListManifestsResponse) Reset() {
 	*x = ListManifestsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4658,7 +4807,7 @@ func (x *ListManifestsResponse) String() string {
 func (*ListManifestsResponse) ProtoMessage() {}
 
 func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4671,7 +4820,7 @@ func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsResponse.ProtoReflect.Descriptor instead.
 func (*ListManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListManifestsResponse) GetManifests() []*Manifest {
@@ -4708,7 +4857,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4720,7 +4869,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4733,7 +4882,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Manifest) GetTableId() uint32 {
@@ -4817,7 +4966,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4829,7 +4978,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4842,7 +4991,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Segment) GetPath() string {
@@ -4971,7 +5120,7 @@ type SegmentColumn struct {
 
 func (x *SegmentColumn) Reset() {
 	*x = SegmentColumn{}
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5132,7 @@ func (x *SegmentColumn) String() string {
 func (*SegmentColumn) ProtoMessage() {}
 
 func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5145,7 @@ func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentColumn.ProtoReflect.Descriptor instead.
 func (*SegmentColumn) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SegmentColumn) GetColumnId() uint32 {
@@ -5038,7 +5187,7 @@ type FetchSegmentRequest struct {
 
 func (x *FetchSegmentRequest) Reset() {
 	*x = FetchSegmentRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5050,7 +5199,7 @@ func (x *FetchSegmentRequest) String() string {
 func (*FetchSegmentRequest) ProtoMessage() {}
 
 func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5063,7 +5212,7 @@ func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentRequest.ProtoReflect.Descriptor instead.
 func (*FetchSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *FetchSegmentRequest) GetShard() uint32 {
@@ -5089,7 +5238,7 @@ type FetchSegmentResponse struct {
 
 func (x *FetchSegmentResponse) Reset() {
 	*x = FetchSegmentResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5101,7 +5250,7 @@ func (x *FetchSegmentResponse) String() string {
 func (*FetchSegmentResponse) ProtoMessage() {}
 
 func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5114,7 +5263,7 @@ func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentResponse.ProtoReflect.Descriptor instead.
 func (*FetchSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FetchSegmentResponse) GetData() []byte {
@@ -5136,7 +5285,7 @@ type HoldSegmentsRequest struct {
 
 func (x *HoldSegmentsRequest) Reset() {
 	*x = HoldSegmentsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5297,7 @@ func (x *HoldSegmentsRequest) String() string {
 func (*HoldSegmentsRequest) ProtoMessage() {}
 
 func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5310,7 @@ func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *HoldSegmentsRequest) GetShard() uint32 {
@@ -5193,7 +5342,7 @@ type HoldSegmentsResponse struct {
 
 func (x *HoldSegmentsResponse) Reset() {
 	*x = HoldSegmentsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5205,7 +5354,7 @@ func (x *HoldSegmentsResponse) String() string {
 func (*HoldSegmentsResponse) ProtoMessage() {}
 
 func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5218,7 +5367,7 @@ func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsResponse.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
 }
 
 type SurveyUserRequest struct {
@@ -5235,7 +5384,7 @@ type SurveyUserRequest struct {
 
 func (x *SurveyUserRequest) Reset() {
 	*x = SurveyUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5396,7 @@ func (x *SurveyUserRequest) String() string {
 func (*SurveyUserRequest) ProtoMessage() {}
 
 func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5409,7 @@ func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserRequest.ProtoReflect.Descriptor instead.
 func (*SurveyUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SurveyUserRequest) GetShard() uint32 {
@@ -5300,7 +5449,7 @@ type SurveyUserResponse struct {
 
 func (x *SurveyUserResponse) Reset() {
 	*x = SurveyUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5461,7 @@ func (x *SurveyUserResponse) String() string {
 func (*SurveyUserResponse) ProtoMessage() {}
 
 func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5474,7 @@ func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserResponse.ProtoReflect.Descriptor instead.
 func (*SurveyUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SurveyUserResponse) GetSurvey() *v1.ErasureSurvey {
@@ -5347,7 +5496,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5359,7 +5508,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5372,7 +5521,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *EraseUserRequest) GetShard() uint32 {
@@ -5414,7 +5563,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5426,7 +5575,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5439,7 +5588,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *EraseUserResponse) GetIndex() uint64 {
@@ -5471,7 +5620,7 @@ type ScrubUserRequest struct {
 
 func (x *ScrubUserRequest) Reset() {
 	*x = ScrubUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5483,7 +5632,7 @@ func (x *ScrubUserRequest) String() string {
 func (*ScrubUserRequest) ProtoMessage() {}
 
 func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5496,7 +5645,7 @@ func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserRequest.ProtoReflect.Descriptor instead.
 func (*ScrubUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ScrubUserRequest) GetShard() uint32 {
@@ -5550,7 +5699,7 @@ type ScrubUserResponse struct {
 
 func (x *ScrubUserResponse) Reset() {
 	*x = ScrubUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5562,7 +5711,7 @@ func (x *ScrubUserResponse) String() string {
 func (*ScrubUserResponse) ProtoMessage() {}
 
 func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5575,7 +5724,7 @@ func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserResponse.ProtoReflect.Descriptor instead.
 func (*ScrubUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ScrubUserResponse) GetFiles() uint64 {
@@ -5624,7 +5773,7 @@ type FreezeShardRequest struct {
 
 func (x *FreezeShardRequest) Reset() {
 	*x = FreezeShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5636,7 +5785,7 @@ func (x *FreezeShardRequest) String() string {
 func (*FreezeShardRequest) ProtoMessage() {}
 
 func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5649,7 +5798,7 @@ func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardRequest.ProtoReflect.Descriptor instead.
 func (*FreezeShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *FreezeShardRequest) GetShard() uint32 {
@@ -5676,7 +5825,7 @@ type FreezeShardResponse struct {
 
 func (x *FreezeShardResponse) Reset() {
 	*x = FreezeShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5688,7 +5837,7 @@ func (x *FreezeShardResponse) String() string {
 func (*FreezeShardResponse) ProtoMessage() {}
 
 func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5701,7 +5850,7 @@ func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardResponse.ProtoReflect.Descriptor instead.
 func (*FreezeShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *FreezeShardResponse) GetServerId() string {
@@ -5721,7 +5870,7 @@ type ViewShardRequest struct {
 
 func (x *ViewShardRequest) Reset() {
 	*x = ViewShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5733,7 +5882,7 @@ func (x *ViewShardRequest) String() string {
 func (*ViewShardRequest) ProtoMessage() {}
 
 func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5746,7 +5895,7 @@ func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardRequest.ProtoReflect.Descriptor instead.
 func (*ViewShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ViewShardRequest) GetShard() uint32 {
@@ -5773,7 +5922,7 @@ type ViewShardResponse struct {
 
 func (x *ViewShardResponse) Reset() {
 	*x = ViewShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5934,7 @@ func (x *ViewShardResponse) String() string {
 func (*ViewShardResponse) ProtoMessage() {}
 
 func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5947,7 @@ func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardResponse.ProtoReflect.Descriptor instead.
 func (*ViewShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ViewShardResponse) GetPosition() uint64 {
@@ -5818,7 +5967,7 @@ type ThawShardRequest struct {
 
 func (x *ThawShardRequest) Reset() {
 	*x = ThawShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5830,7 +5979,7 @@ func (x *ThawShardRequest) String() string {
 func (*ThawShardRequest) ProtoMessage() {}
 
 func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5843,7 +5992,7 @@ func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardRequest.ProtoReflect.Descriptor instead.
 func (*ThawShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ThawShardRequest) GetShard() uint32 {
@@ -5868,7 +6017,7 @@ type ThawShardResponse struct {
 
 func (x *ThawShardResponse) Reset() {
 	*x = ThawShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5880,7 +6029,7 @@ func (x *ThawShardResponse) String() string {
 func (*ThawShardResponse) ProtoMessage() {}
 
 func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5893,7 +6042,7 @@ func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardResponse.ProtoReflect.Descriptor instead.
 func (*ThawShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
 }
 
 type WriteBackupRequest struct {
@@ -5918,7 +6067,7 @@ type WriteBackupRequest struct {
 
 func (x *WriteBackupRequest) Reset() {
 	*x = WriteBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5930,7 +6079,7 @@ func (x *WriteBackupRequest) String() string {
 func (*WriteBackupRequest) ProtoMessage() {}
 
 func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5943,7 +6092,7 @@ func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupRequest.ProtoReflect.Descriptor instead.
 func (*WriteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *WriteBackupRequest) GetShard() uint32 {
@@ -6024,7 +6173,7 @@ type WriteBackupResponse struct {
 
 func (x *WriteBackupResponse) Reset() {
 	*x = WriteBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6036,7 +6185,7 @@ func (x *WriteBackupResponse) String() string {
 func (*WriteBackupResponse) ProtoMessage() {}
 
 func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6049,7 +6198,7 @@ func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupResponse.ProtoReflect.Descriptor instead.
 func (*WriteBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *WriteBackupResponse) GetFiles() uint64 {
@@ -6101,7 +6250,7 @@ type ImportRequest struct {
 
 func (x *ImportRequest) Reset() {
 	*x = ImportRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6113,7 +6262,7 @@ func (x *ImportRequest) String() string {
 func (*ImportRequest) ProtoMessage() {}
 
 func (x *ImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6126,7 +6275,7 @@ func (x *ImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRequest.ProtoReflect.Descriptor instead.
 func (*ImportRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ImportRequest) GetShard() uint32 {
@@ -6171,7 +6320,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6183,7 +6332,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6196,7 +6345,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ImportRow) GetKey() []byte {
@@ -6228,7 +6377,7 @@ type ImportResponse struct {
 
 func (x *ImportResponse) Reset() {
 	*x = ImportResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6240,7 +6389,7 @@ func (x *ImportResponse) String() string {
 func (*ImportResponse) ProtoMessage() {}
 
 func (x *ImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6253,7 +6402,7 @@ func (x *ImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResponse.ProtoReflect.Descriptor instead.
 func (*ImportResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{88}
 }
 
 type DescribeBackupRequest struct {
@@ -6266,7 +6415,7 @@ type DescribeBackupRequest struct {
 
 func (x *DescribeBackupRequest) Reset() {
 	*x = DescribeBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6278,7 +6427,7 @@ func (x *DescribeBackupRequest) String() string {
 func (*DescribeBackupRequest) ProtoMessage() {}
 
 func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6291,7 +6440,7 @@ func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DescribeBackupRequest) GetPath() string {
@@ -6320,7 +6469,7 @@ type DescribeBackupResponse struct {
 
 func (x *DescribeBackupResponse) Reset() {
 	*x = DescribeBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[88]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6332,7 +6481,7 @@ func (x *DescribeBackupResponse) String() string {
 func (*DescribeBackupResponse) ProtoMessage() {}
 
 func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[88]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6345,7 +6494,7 @@ func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{88}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DescribeBackupResponse) GetBackup() *v1.Backup {
@@ -6383,7 +6532,7 @@ type BackupTable struct {
 
 func (x *BackupTable) Reset() {
 	*x = BackupTable{}
-	mi := &file_storage_v1_storage_proto_msgTypes[89]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6544,7 @@ func (x *BackupTable) String() string {
 func (*BackupTable) ProtoMessage() {}
 
 func (x *BackupTable) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[89]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6557,7 @@ func (x *BackupTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTable.ProtoReflect.Descriptor instead.
 func (*BackupTable) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{89}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *BackupTable) GetNamespace() string {
@@ -6456,7 +6605,7 @@ type CountNullsRequest struct {
 
 func (x *CountNullsRequest) Reset() {
 	*x = CountNullsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[90]
+	mi := &file_storage_v1_storage_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6468,7 +6617,7 @@ func (x *CountNullsRequest) String() string {
 func (*CountNullsRequest) ProtoMessage() {}
 
 func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[90]
+	mi := &file_storage_v1_storage_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6481,7 +6630,7 @@ func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsRequest.ProtoReflect.Descriptor instead.
 func (*CountNullsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{90}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *CountNullsRequest) GetShard() uint32 {
@@ -6539,7 +6688,7 @@ type CountNullsResponse struct {
 
 func (x *CountNullsResponse) Reset() {
 	*x = CountNullsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[91]
+	mi := &file_storage_v1_storage_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6551,7 +6700,7 @@ func (x *CountNullsResponse) String() string {
 func (*CountNullsResponse) ProtoMessage() {}
 
 func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[91]
+	mi := &file_storage_v1_storage_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6564,7 +6713,7 @@ func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsResponse.ProtoReflect.Descriptor instead.
 func (*CountNullsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{91}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *CountNullsResponse) GetRows() uint64 {
@@ -6711,7 +6860,18 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"durability\x18\x01 \x01(\x0e2\x16.storage.v1.DurabilityR\n" +
 	"durability\x126\n" +
 	"\aresults\x18\x02 \x03(\v2\x1c.storage.v1.TableWriteResultR\aresults\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\x06R\bposition\"G\n" +
+	"\bposition\x18\x03 \x01(\x06R\bposition\"\xed\x01\n" +
+	"\rGetRowRequest\x120\n" +
+	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x14\n" +
+	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x17\n" +
+	"\auser_id\x18\x03 \x01(\tR\x06userId\x12'\n" +
+	"\x0fcatalog_version\x18\x04 \x01(\x04R\x0ecatalogVersion\x12\x19\n" +
+	"\btable_id\x18\x05 \x01(\rR\atableId\x12%\n" +
+	"\x0eschema_version\x18\x06 \x01(\rR\rschemaVersion\x12\x10\n" +
+	"\x03key\x18\a \x01(\fR\x03key\"4\n" +
+	"\x0eGetRowResponse\x12\x10\n" +
+	"\x03row\x18\x01 \x01(\fR\x03row\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x06R\x03seq\"G\n" +
 	"\x12CheckCommitRequest\x121\n" +
 	"\x06commit\x18\x01 \x01(\v2\x19.storage.v1.CommitRequestR\x06commit\"\x15\n" +
 	"\x13CheckCommitResponse\"\x8d\x01\n" +
@@ -7100,14 +7260,15 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_INSERT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_KIND_UPDATE\x10\x02\x12\x16\n" +
-	"\x12CHANGE_KIND_DELETE\x10\x032\xc1\x13\n" +
+	"\x12CHANGE_KIND_DELETE\x10\x032\x82\x14\n" +
 	"\x0eStorageService\x12<\n" +
 	"\x05Write\x12\x18.storage.v1.WriteRequest\x1a\x19.storage.v1.WriteResponse\x12R\n" +
 	"\vWriteStream\x12\x1e.storage.v1.WriteStreamRequest\x1a\x1f.storage.v1.WriteStreamResponse(\x010\x01\x12?\n" +
 	"\x06Commit\x12\x19.storage.v1.CommitRequest\x1a\x1a.storage.v1.CommitResponse\x12N\n" +
 	"\vCheckCommit\x12\x1e.storage.v1.CheckCommitRequest\x1a\x1f.storage.v1.CheckCommitResponse\x129\n" +
 	"\x04Read\x12\x17.storage.v1.ReadRequest\x1a\x18.storage.v1.ReadResponse\x12B\n" +
-	"\aRunPlan\x12\x1a.storage.v1.RunPlanRequest\x1a\x1b.storage.v1.RunPlanResponse\x12@\n" +
+	"\aRunPlan\x12\x1a.storage.v1.RunPlanRequest\x1a\x1b.storage.v1.RunPlanResponse\x12?\n" +
+	"\x06GetRow\x12\x19.storage.v1.GetRowRequest\x1a\x1a.storage.v1.GetRowResponse\x12@\n" +
 	"\x05Watch\x12\x18.storage.v1.WatchRequest\x1a\x19.storage.v1.WatchResponse(\x010\x01\x12K\n" +
 	"\n" +
 	"TableStats\x12\x1d.storage.v1.TableStatsRequest\x1a\x1e.storage.v1.TableStatsResponse\x12H\n" +
@@ -7153,7 +7314,7 @@ func file_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
 var file_storage_v1_storage_proto_goTypes = []any{
 	(Durability)(0),                  // 0: storage.v1.Durability
 	(Operation)(0),                   // 1: storage.v1.Operation
@@ -7185,219 +7346,224 @@ var file_storage_v1_storage_proto_goTypes = []any{
 	(*TableWrite)(nil),               // 27: storage.v1.TableWrite
 	(*RowCheck)(nil),                 // 28: storage.v1.RowCheck
 	(*WriteResponse)(nil),            // 29: storage.v1.WriteResponse
-	(*CheckCommitRequest)(nil),       // 30: storage.v1.CheckCommitRequest
-	(*CheckCommitResponse)(nil),      // 31: storage.v1.CheckCommitResponse
-	(*CommitRequest)(nil),            // 32: storage.v1.CommitRequest
-	(*TableRead)(nil),                // 33: storage.v1.TableRead
-	(*CommitResponse)(nil),           // 34: storage.v1.CommitResponse
-	(*TableWriteResult)(nil),         // 35: storage.v1.TableWriteResult
-	(*WriteStreamRequest)(nil),       // 36: storage.v1.WriteStreamRequest
-	(*WriteStreamResponse)(nil),      // 37: storage.v1.WriteStreamResponse
-	(*Error)(nil),                    // 38: storage.v1.Error
-	(*ScanRequest)(nil),              // 39: storage.v1.ScanRequest
-	(*PlanRequest)(nil),              // 40: storage.v1.PlanRequest
-	(*PlanTable)(nil),                // 41: storage.v1.PlanTable
-	(*RunPlanRequest)(nil),           // 42: storage.v1.RunPlanRequest
-	(*RunPlanResponse)(nil),          // 43: storage.v1.RunPlanResponse
-	(*ReadRequest)(nil),              // 44: storage.v1.ReadRequest
-	(*ReadResponse)(nil),             // 45: storage.v1.ReadResponse
-	(*RowForm)(nil),                  // 46: storage.v1.RowForm
-	(*ScanHeader)(nil),               // 47: storage.v1.ScanHeader
-	(*Change)(nil),                   // 48: storage.v1.Change
-	(*Growth)(nil),                   // 49: storage.v1.Growth
-	(*WatchRequest)(nil),             // 50: storage.v1.WatchRequest
-	(*WatchAdd)(nil),                 // 51: storage.v1.WatchAdd
-	(*WatchResponse)(nil),            // 52: storage.v1.WatchResponse
-	(*Flushed)(nil),                  // 53: storage.v1.Flushed
-	(*WatchStarted)(nil),             // 54: storage.v1.WatchStarted
-	(*ChangeBatch)(nil),              // 55: storage.v1.ChangeBatch
-	(*WatchEnded)(nil),               // 56: storage.v1.WatchEnded
-	(*Progress)(nil),                 // 57: storage.v1.Progress
-	(*TableStatsRequest)(nil),        // 58: storage.v1.TableStatsRequest
-	(*TableStatsResponse)(nil),       // 59: storage.v1.TableStatsResponse
-	(*NodeStatsRequest)(nil),         // 60: storage.v1.NodeStatsRequest
-	(*NodeStatsResponse)(nil),        // 61: storage.v1.NodeStatsResponse
-	(*PurgeRequest)(nil),             // 62: storage.v1.PurgeRequest
-	(*PurgeResponse)(nil),            // 63: storage.v1.PurgeResponse
-	(*FlushRequest)(nil),             // 64: storage.v1.FlushRequest
-	(*FlushResponse)(nil),            // 65: storage.v1.FlushResponse
-	(*CompactRequest)(nil),           // 66: storage.v1.CompactRequest
-	(*CompactResponse)(nil),          // 67: storage.v1.CompactResponse
-	(*ListManifestsRequest)(nil),     // 68: storage.v1.ListManifestsRequest
-	(*ListManifestsResponse)(nil),    // 69: storage.v1.ListManifestsResponse
-	(*Manifest)(nil),                 // 70: storage.v1.Manifest
-	(*Segment)(nil),                  // 71: storage.v1.Segment
-	(*SegmentColumn)(nil),            // 72: storage.v1.SegmentColumn
-	(*FetchSegmentRequest)(nil),      // 73: storage.v1.FetchSegmentRequest
-	(*FetchSegmentResponse)(nil),     // 74: storage.v1.FetchSegmentResponse
-	(*HoldSegmentsRequest)(nil),      // 75: storage.v1.HoldSegmentsRequest
-	(*HoldSegmentsResponse)(nil),     // 76: storage.v1.HoldSegmentsResponse
-	(*SurveyUserRequest)(nil),        // 77: storage.v1.SurveyUserRequest
-	(*SurveyUserResponse)(nil),       // 78: storage.v1.SurveyUserResponse
-	(*EraseUserRequest)(nil),         // 79: storage.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),        // 80: storage.v1.EraseUserResponse
-	(*ScrubUserRequest)(nil),         // 81: storage.v1.ScrubUserRequest
-	(*ScrubUserResponse)(nil),        // 82: storage.v1.ScrubUserResponse
-	(*FreezeShardRequest)(nil),       // 83: storage.v1.FreezeShardRequest
-	(*FreezeShardResponse)(nil),      // 84: storage.v1.FreezeShardResponse
-	(*ViewShardRequest)(nil),         // 85: storage.v1.ViewShardRequest
-	(*ViewShardResponse)(nil),        // 86: storage.v1.ViewShardResponse
-	(*ThawShardRequest)(nil),         // 87: storage.v1.ThawShardRequest
-	(*ThawShardResponse)(nil),        // 88: storage.v1.ThawShardResponse
-	(*WriteBackupRequest)(nil),       // 89: storage.v1.WriteBackupRequest
-	(*WriteBackupResponse)(nil),      // 90: storage.v1.WriteBackupResponse
-	(*ImportRequest)(nil),            // 91: storage.v1.ImportRequest
-	(*ImportRow)(nil),                // 92: storage.v1.ImportRow
-	(*ImportResponse)(nil),           // 93: storage.v1.ImportResponse
-	(*DescribeBackupRequest)(nil),    // 94: storage.v1.DescribeBackupRequest
-	(*DescribeBackupResponse)(nil),   // 95: storage.v1.DescribeBackupResponse
-	(*BackupTable)(nil),              // 96: storage.v1.BackupTable
-	(*CountNullsRequest)(nil),        // 97: storage.v1.CountNullsRequest
-	(*CountNullsResponse)(nil),       // 98: storage.v1.CountNullsResponse
-	nil,                              // 99: storage.v1.Error.FieldsEntry
-	nil,                              // 100: storage.v1.WatchEnded.FieldsEntry
-	nil,                              // 101: storage.v1.NodeStatsResponse.MetricsEntry
-	(*v1.Storage)(nil),               // 102: catalog.v1.Storage
-	(*v1.Identity)(nil),              // 103: catalog.v1.Identity
-	(*TopicAck)(nil),                 // 104: storage.v1.TopicAck
-	(*v11.Expr)(nil),                 // 105: expr.v1.Expr
-	(*v11.OrderBy)(nil),              // 106: expr.v1.OrderBy
-	(*v1.ErasureSurvey)(nil),         // 107: catalog.v1.ErasureSurvey
-	(*v1.KeptFiles)(nil),             // 108: catalog.v1.KeptFiles
-	(*v1.Table)(nil),                 // 109: catalog.v1.Table
-	(*v1.Backup)(nil),                // 110: catalog.v1.Backup
+	(*GetRowRequest)(nil),            // 30: storage.v1.GetRowRequest
+	(*GetRowResponse)(nil),           // 31: storage.v1.GetRowResponse
+	(*CheckCommitRequest)(nil),       // 32: storage.v1.CheckCommitRequest
+	(*CheckCommitResponse)(nil),      // 33: storage.v1.CheckCommitResponse
+	(*CommitRequest)(nil),            // 34: storage.v1.CommitRequest
+	(*TableRead)(nil),                // 35: storage.v1.TableRead
+	(*CommitResponse)(nil),           // 36: storage.v1.CommitResponse
+	(*TableWriteResult)(nil),         // 37: storage.v1.TableWriteResult
+	(*WriteStreamRequest)(nil),       // 38: storage.v1.WriteStreamRequest
+	(*WriteStreamResponse)(nil),      // 39: storage.v1.WriteStreamResponse
+	(*Error)(nil),                    // 40: storage.v1.Error
+	(*ScanRequest)(nil),              // 41: storage.v1.ScanRequest
+	(*PlanRequest)(nil),              // 42: storage.v1.PlanRequest
+	(*PlanTable)(nil),                // 43: storage.v1.PlanTable
+	(*RunPlanRequest)(nil),           // 44: storage.v1.RunPlanRequest
+	(*RunPlanResponse)(nil),          // 45: storage.v1.RunPlanResponse
+	(*ReadRequest)(nil),              // 46: storage.v1.ReadRequest
+	(*ReadResponse)(nil),             // 47: storage.v1.ReadResponse
+	(*RowForm)(nil),                  // 48: storage.v1.RowForm
+	(*ScanHeader)(nil),               // 49: storage.v1.ScanHeader
+	(*Change)(nil),                   // 50: storage.v1.Change
+	(*Growth)(nil),                   // 51: storage.v1.Growth
+	(*WatchRequest)(nil),             // 52: storage.v1.WatchRequest
+	(*WatchAdd)(nil),                 // 53: storage.v1.WatchAdd
+	(*WatchResponse)(nil),            // 54: storage.v1.WatchResponse
+	(*Flushed)(nil),                  // 55: storage.v1.Flushed
+	(*WatchStarted)(nil),             // 56: storage.v1.WatchStarted
+	(*ChangeBatch)(nil),              // 57: storage.v1.ChangeBatch
+	(*WatchEnded)(nil),               // 58: storage.v1.WatchEnded
+	(*Progress)(nil),                 // 59: storage.v1.Progress
+	(*TableStatsRequest)(nil),        // 60: storage.v1.TableStatsRequest
+	(*TableStatsResponse)(nil),       // 61: storage.v1.TableStatsResponse
+	(*NodeStatsRequest)(nil),         // 62: storage.v1.NodeStatsRequest
+	(*NodeStatsResponse)(nil),        // 63: storage.v1.NodeStatsResponse
+	(*PurgeRequest)(nil),             // 64: storage.v1.PurgeRequest
+	(*PurgeResponse)(nil),            // 65: storage.v1.PurgeResponse
+	(*FlushRequest)(nil),             // 66: storage.v1.FlushRequest
+	(*FlushResponse)(nil),            // 67: storage.v1.FlushResponse
+	(*CompactRequest)(nil),           // 68: storage.v1.CompactRequest
+	(*CompactResponse)(nil),          // 69: storage.v1.CompactResponse
+	(*ListManifestsRequest)(nil),     // 70: storage.v1.ListManifestsRequest
+	(*ListManifestsResponse)(nil),    // 71: storage.v1.ListManifestsResponse
+	(*Manifest)(nil),                 // 72: storage.v1.Manifest
+	(*Segment)(nil),                  // 73: storage.v1.Segment
+	(*SegmentColumn)(nil),            // 74: storage.v1.SegmentColumn
+	(*FetchSegmentRequest)(nil),      // 75: storage.v1.FetchSegmentRequest
+	(*FetchSegmentResponse)(nil),     // 76: storage.v1.FetchSegmentResponse
+	(*HoldSegmentsRequest)(nil),      // 77: storage.v1.HoldSegmentsRequest
+	(*HoldSegmentsResponse)(nil),     // 78: storage.v1.HoldSegmentsResponse
+	(*SurveyUserRequest)(nil),        // 79: storage.v1.SurveyUserRequest
+	(*SurveyUserResponse)(nil),       // 80: storage.v1.SurveyUserResponse
+	(*EraseUserRequest)(nil),         // 81: storage.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),        // 82: storage.v1.EraseUserResponse
+	(*ScrubUserRequest)(nil),         // 83: storage.v1.ScrubUserRequest
+	(*ScrubUserResponse)(nil),        // 84: storage.v1.ScrubUserResponse
+	(*FreezeShardRequest)(nil),       // 85: storage.v1.FreezeShardRequest
+	(*FreezeShardResponse)(nil),      // 86: storage.v1.FreezeShardResponse
+	(*ViewShardRequest)(nil),         // 87: storage.v1.ViewShardRequest
+	(*ViewShardResponse)(nil),        // 88: storage.v1.ViewShardResponse
+	(*ThawShardRequest)(nil),         // 89: storage.v1.ThawShardRequest
+	(*ThawShardResponse)(nil),        // 90: storage.v1.ThawShardResponse
+	(*WriteBackupRequest)(nil),       // 91: storage.v1.WriteBackupRequest
+	(*WriteBackupResponse)(nil),      // 92: storage.v1.WriteBackupResponse
+	(*ImportRequest)(nil),            // 93: storage.v1.ImportRequest
+	(*ImportRow)(nil),                // 94: storage.v1.ImportRow
+	(*ImportResponse)(nil),           // 95: storage.v1.ImportResponse
+	(*DescribeBackupRequest)(nil),    // 96: storage.v1.DescribeBackupRequest
+	(*DescribeBackupResponse)(nil),   // 97: storage.v1.DescribeBackupResponse
+	(*BackupTable)(nil),              // 98: storage.v1.BackupTable
+	(*CountNullsRequest)(nil),        // 99: storage.v1.CountNullsRequest
+	(*CountNullsResponse)(nil),       // 100: storage.v1.CountNullsResponse
+	nil,                              // 101: storage.v1.Error.FieldsEntry
+	nil,                              // 102: storage.v1.WatchEnded.FieldsEntry
+	nil,                              // 103: storage.v1.NodeStatsResponse.MetricsEntry
+	(*v1.Storage)(nil),               // 104: catalog.v1.Storage
+	(*v1.Identity)(nil),              // 105: catalog.v1.Identity
+	(*TopicAck)(nil),                 // 106: storage.v1.TopicAck
+	(*v11.Expr)(nil),                 // 107: expr.v1.Expr
+	(*v11.OrderBy)(nil),              // 108: expr.v1.OrderBy
+	(*v1.ErasureSurvey)(nil),         // 109: catalog.v1.ErasureSurvey
+	(*v1.KeptFiles)(nil),             // 110: catalog.v1.KeptFiles
+	(*v1.Table)(nil),                 // 111: catalog.v1.Table
+	(*v1.Backup)(nil),                // 112: catalog.v1.Backup
 }
 var file_storage_v1_storage_proto_depIdxs = []int32{
 	15,  // 0: storage.v1.RestoreUserResponse.rows:type_name -> storage.v1.RestoredRows
 	15,  // 1: storage.v1.RestoreRowsResponse.rows:type_name -> storage.v1.RestoredRows
-	102, // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
-	103, // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
+	104, // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
+	105, // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
 	27,  // 4: storage.v1.WriteRequest.writes:type_name -> storage.v1.TableWrite
 	25,  // 5: storage.v1.WriteRequest.lease:type_name -> storage.v1.Lease
-	104, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
+	106, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
 	26,  // 7: storage.v1.Lease.writer:type_name -> storage.v1.LeaseWriter
 	1,   // 8: storage.v1.TableWrite.operation:type_name -> storage.v1.Operation
 	2,   // 9: storage.v1.TableWrite.on_conflict:type_name -> storage.v1.OnConflict
 	28,  // 10: storage.v1.TableWrite.checks:type_name -> storage.v1.RowCheck
-	105, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
+	107, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
 	0,   // 12: storage.v1.WriteResponse.durability:type_name -> storage.v1.Durability
-	35,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
-	32,  // 14: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
-	24,  // 15: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
-	33,  // 16: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
-	29,  // 17: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
-	24,  // 18: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
-	29,  // 19: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
-	38,  // 20: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
-	99,  // 21: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
-	103, // 22: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
-	105, // 23: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
-	106, // 24: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
-	4,   // 25: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
-	3,   // 26: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
-	103, // 27: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
-	41,  // 28: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
-	4,   // 29: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
-	46,  // 30: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
-	105, // 31: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
-	40,  // 32: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
-	45,  // 33: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
-	39,  // 34: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
-	46,  // 35: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
-	5,   // 36: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
-	6,   // 37: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
-	49,  // 38: storage.v1.Change.growth:type_name -> storage.v1.Growth
-	51,  // 39: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
-	103, // 40: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
-	54,  // 41: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
-	55,  // 42: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
-	56,  // 43: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
-	57,  // 44: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
-	53,  // 45: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
-	48,  // 46: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
-	100, // 47: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
-	101, // 48: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
-	70,  // 49: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
-	72,  // 50: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
-	71,  // 51: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
-	107, // 52: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
-	108, // 53: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	108, // 54: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	109, // 55: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
-	92,  // 56: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
-	110, // 57: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
-	96,  // 58: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
-	24,  // 59: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
-	36,  // 60: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
-	32,  // 61: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
-	30,  // 62: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
-	44,  // 63: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
-	42,  // 64: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
-	50,  // 65: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
-	58,  // 66: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
-	60,  // 67: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
-	62,  // 68: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
-	64,  // 69: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
-	66,  // 70: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
-	68,  // 71: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
-	73,  // 72: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
-	75,  // 73: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
-	77,  // 74: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
-	79,  // 75: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
-	81,  // 76: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
-	18,  // 77: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
-	20,  // 78: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
-	22,  // 79: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
-	83,  // 80: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
-	85,  // 81: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
-	87,  // 82: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
-	89,  // 83: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
-	91,  // 84: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
-	94,  // 85: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
-	11,  // 86: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
-	13,  // 87: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
-	16,  // 88: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
-	97,  // 89: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
-	9,   // 90: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
-	7,   // 91: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
-	29,  // 92: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
-	37,  // 93: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
-	34,  // 94: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
-	31,  // 95: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
-	45,  // 96: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
-	43,  // 97: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
-	52,  // 98: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
-	59,  // 99: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
-	61,  // 100: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
-	63,  // 101: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
-	65,  // 102: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
-	67,  // 103: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
-	69,  // 104: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
-	74,  // 105: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
-	76,  // 106: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
-	78,  // 107: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
-	80,  // 108: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
-	82,  // 109: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
-	19,  // 110: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
-	21,  // 111: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
-	23,  // 112: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
-	84,  // 113: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
-	86,  // 114: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
-	88,  // 115: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
-	90,  // 116: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
-	93,  // 117: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
-	95,  // 118: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
-	12,  // 119: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
-	14,  // 120: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
-	17,  // 121: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
-	98,  // 122: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
-	10,  // 123: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
-	8,   // 124: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
-	92,  // [92:125] is the sub-list for method output_type
-	59,  // [59:92] is the sub-list for method input_type
-	59,  // [59:59] is the sub-list for extension type_name
-	59,  // [59:59] is the sub-list for extension extendee
-	0,   // [0:59] is the sub-list for field type_name
+	37,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
+	105, // 14: storage.v1.GetRowRequest.identity:type_name -> catalog.v1.Identity
+	34,  // 15: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
+	24,  // 16: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
+	35,  // 17: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
+	29,  // 18: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
+	24,  // 19: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
+	29,  // 20: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
+	40,  // 21: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
+	101, // 22: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
+	105, // 23: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
+	107, // 24: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
+	108, // 25: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
+	4,   // 26: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
+	3,   // 27: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
+	105, // 28: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
+	43,  // 29: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
+	4,   // 30: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
+	48,  // 31: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
+	107, // 32: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
+	42,  // 33: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
+	47,  // 34: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
+	41,  // 35: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
+	48,  // 36: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
+	5,   // 37: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
+	6,   // 38: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
+	51,  // 39: storage.v1.Change.growth:type_name -> storage.v1.Growth
+	53,  // 40: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
+	105, // 41: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
+	56,  // 42: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
+	57,  // 43: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
+	58,  // 44: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
+	59,  // 45: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
+	55,  // 46: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
+	50,  // 47: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
+	102, // 48: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
+	103, // 49: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
+	72,  // 50: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
+	74,  // 51: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
+	73,  // 52: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
+	109, // 53: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
+	110, // 54: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	110, // 55: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	111, // 56: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
+	94,  // 57: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
+	112, // 58: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
+	98,  // 59: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
+	24,  // 60: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
+	38,  // 61: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
+	34,  // 62: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
+	32,  // 63: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
+	46,  // 64: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
+	44,  // 65: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
+	30,  // 66: storage.v1.StorageService.GetRow:input_type -> storage.v1.GetRowRequest
+	52,  // 67: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
+	60,  // 68: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
+	62,  // 69: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
+	64,  // 70: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
+	66,  // 71: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
+	68,  // 72: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
+	70,  // 73: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
+	75,  // 74: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
+	77,  // 75: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
+	79,  // 76: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
+	81,  // 77: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
+	83,  // 78: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
+	18,  // 79: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
+	20,  // 80: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
+	22,  // 81: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
+	85,  // 82: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
+	87,  // 83: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
+	89,  // 84: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
+	91,  // 85: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
+	93,  // 86: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
+	96,  // 87: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
+	11,  // 88: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
+	13,  // 89: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
+	16,  // 90: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
+	99,  // 91: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
+	9,   // 92: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
+	7,   // 93: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
+	29,  // 94: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
+	39,  // 95: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
+	36,  // 96: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
+	33,  // 97: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
+	47,  // 98: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
+	45,  // 99: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
+	31,  // 100: storage.v1.StorageService.GetRow:output_type -> storage.v1.GetRowResponse
+	54,  // 101: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
+	61,  // 102: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
+	63,  // 103: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
+	65,  // 104: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
+	67,  // 105: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
+	69,  // 106: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
+	71,  // 107: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
+	76,  // 108: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
+	78,  // 109: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
+	80,  // 110: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
+	82,  // 111: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
+	84,  // 112: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
+	19,  // 113: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
+	21,  // 114: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
+	23,  // 115: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
+	86,  // 116: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
+	88,  // 117: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
+	90,  // 118: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
+	92,  // 119: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
+	95,  // 120: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
+	97,  // 121: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
+	12,  // 122: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
+	14,  // 123: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
+	17,  // 124: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
+	100, // 125: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
+	10,  // 126: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
+	8,   // 127: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
+	94,  // [94:128] is the sub-list for method output_type
+	60,  // [60:94] is the sub-list for method input_type
+	60,  // [60:60] is the sub-list for extension type_name
+	60,  // [60:60] is the sub-list for extension extendee
+	0,   // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_storage_v1_storage_proto_init() }
@@ -7406,25 +7572,25 @@ func file_storage_v1_storage_proto_init() {
 		return
 	}
 	file_storage_v1_topic_proto_init()
-	file_storage_v1_storage_proto_msgTypes[43].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[45].OneofWrappers = []any{
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[45].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[47].OneofWrappers = []any{
 		(*WatchResponse_Started)(nil),
 		(*WatchResponse_Changes)(nil),
 		(*WatchResponse_Ended)(nil),
 		(*WatchResponse_Progress)(nil),
 		(*WatchResponse_Flushed)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[51].OneofWrappers = []any{}
+	file_storage_v1_storage_proto_msgTypes[53].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_v1_storage_proto_rawDesc), len(file_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   95,
+			NumMessages:   97,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

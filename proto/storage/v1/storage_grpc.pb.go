@@ -29,6 +29,7 @@ const (
 	StorageService_CheckCommit_FullMethodName      = "/storage.v1.StorageService/CheckCommit"
 	StorageService_Read_FullMethodName             = "/storage.v1.StorageService/Read"
 	StorageService_RunPlan_FullMethodName          = "/storage.v1.StorageService/RunPlan"
+	StorageService_GetRow_FullMethodName           = "/storage.v1.StorageService/GetRow"
 	StorageService_Watch_FullMethodName            = "/storage.v1.StorageService/Watch"
 	StorageService_TableStats_FullMethodName       = "/storage.v1.StorageService/TableStats"
 	StorageService_NodeStats_FullMethodName        = "/storage.v1.StorageService/NodeStats"
@@ -75,6 +76,8 @@ type StorageServiceClient interface {
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
 	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
 	RunPlan(ctx context.Context, in *RunPlanRequest, opts ...grpc.CallOption) (*RunPlanResponse, error)
+	// GetRow returns the newest version of one row, as it is stored, for a statement that is about to change it. The shard's leader answers.
+	GetRow(ctx context.Context, in *GetRowRequest, opts ...grpc.CallOption) (*GetRowResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	TableStats(ctx context.Context, in *TableStatsRequest, opts ...grpc.CallOption) (*TableStatsResponse, error)
@@ -203,6 +206,16 @@ func (c *storageServiceClient) RunPlan(ctx context.Context, in *RunPlanRequest, 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RunPlanResponse)
 	err := c.cc.Invoke(ctx, StorageService_RunPlan_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *storageServiceClient) GetRow(ctx context.Context, in *GetRowRequest, opts ...grpc.CallOption) (*GetRowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRowResponse)
+	err := c.cc.Invoke(ctx, StorageService_GetRow_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -517,6 +530,8 @@ type StorageServiceServer interface {
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
 	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
 	RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error)
+	// GetRow returns the newest version of one row, as it is stored, for a statement that is about to change it. The shard's leader answers.
+	GetRow(context.Context, *GetRowRequest) (*GetRowResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	TableStats(context.Context, *TableStatsRequest) (*TableStatsResponse, error)
@@ -605,6 +620,9 @@ func (UnimplementedStorageServiceServer) Read(context.Context, *ReadRequest) (*R
 }
 func (UnimplementedStorageServiceServer) RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RunPlan not implemented")
+}
+func (UnimplementedStorageServiceServer) GetRow(context.Context, *GetRowRequest) (*GetRowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRow not implemented")
 }
 func (UnimplementedStorageServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -801,6 +819,24 @@ func _StorageService_RunPlan_Handler(srv interface{}, ctx context.Context, dec f
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(StorageServiceServer).RunPlan(ctx, req.(*RunPlanRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StorageService_GetRow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageServiceServer).GetRow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageService_GetRow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageServiceServer).GetRow(ctx, req.(*GetRowRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1292,6 +1328,10 @@ var StorageService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RunPlan",
 			Handler:    _StorageService_RunPlan_Handler,
+		},
+		{
+			MethodName: "GetRow",
+			Handler:    _StorageService_GetRow_Handler,
 		},
 		{
 			MethodName: "TableStats",

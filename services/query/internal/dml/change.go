@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -26,8 +27,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storedrow"
 )
 
-// Update executes UPDATE once.
-func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, sent *Sent) (*Result, error) {
+// Update executes UPDATE once. slot, when given, keeps the prepared form between calls with the same statement.
+func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, slot *atomic.Pointer[PreparedChange], sent *Sent) (*Result, error) {
 	c, err := w.newChange(ctx, env, &s.Change, catalog.PolicyUpdate)
 	if err != nil {
 		return nil, err
@@ -35,8 +36,7 @@ func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, 
 	if c.table.Kind == catalog.StreamTable {
 		return nil, dberr.New(dberr.InvalidOperation, "UPDATE is not supported for STREAM tables")
 	}
-	sets, err := c.assignments(s.Sets)
-	if err != nil {
+	if err := c.bindResults(&s.Change, s.Sets, slot); err != nil {
 		return nil, err
 	}
 	leave, err := w.queue(ctx, env, c.contended())
@@ -48,11 +48,13 @@ func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, 
 	if err != nil {
 		return nil, err
 	}
-	apply := c.allow(func(row *storedrow.Row, computed []datum.Datum) error { return w.set(env, b, row, row, sets, computed) })
+	apply := c.allow(func(row *storedrow.Row, computed []datum.Datum) error {
+		return w.set(env, b, row, row, c.sets, computed)
+	})
 	if c.engine {
-		err = w.throughEngine(ctx, env, c, sets, allColumns(c.table), apply)
+		err = w.throughEngine(ctx, env, c, c.sets, allColumns(c.table), apply)
 	} else {
-		err = w.scan(ctx, env, c.table, c.filter, allColumns(c.table), func(row *storedrow.Row) error { return apply(row, nil) })
+		err = w.matching(ctx, c, allColumns(c.table), func(row *storedrow.Row) error { return apply(row, nil) })
 	}
 	if err != nil {
 		return nil, err
@@ -60,10 +62,13 @@ func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, 
 	return w.send(ctx, env, b, sent, "Updated", c.returning)
 }
 
-// Delete executes DELETE once.
-func (w *Writer) Delete(ctx context.Context, env *plan.Env, s *sqlfront.Delete, sent *Sent) (*Result, error) {
+// Delete executes DELETE once; see Update for slot.
+func (w *Writer) Delete(ctx context.Context, env *plan.Env, s *sqlfront.Delete, slot *atomic.Pointer[PreparedChange], sent *Sent) (*Result, error) {
 	c, err := w.newChange(ctx, env, &s.Change, catalog.PolicyDelete)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.bindResults(&s.Change, nil, slot); err != nil {
 		return nil, err
 	}
 	leave, err := w.queue(ctx, env, c.contended())
@@ -82,7 +87,7 @@ func (w *Writer) Delete(ctx context.Context, env *plan.Env, s *sqlfront.Delete, 
 	if c.engine {
 		err = w.throughEngine(ctx, env, c, nil, c.deleted(), apply)
 	} else {
-		err = w.scan(ctx, env, c.table, c.filter, c.deleted(), func(row *storedrow.Row) error { return apply(row, nil) })
+		err = w.matching(ctx, c, c.deleted(), func(row *storedrow.Row) error { return apply(row, nil) })
 	}
 	if err != nil {
 		return nil, err
@@ -113,6 +118,10 @@ type change struct {
 	from      []*ast.Node
 	where     *ast.Node
 	filter    *exprv1.Expr
+	condition *predicate.Program // the compiled filter
+	// key is the primary key of the only row that the filter can match; nil if it can match several.
+	key       []datum.Datum
+	sets      []assignment
 	returning *returning
 	// engine says that WHERE or a value needs the query engine.
 	engine bool
@@ -167,14 +176,12 @@ func (w *Writer) newChange(ctx context.Context, env *plan.Env, s *sqlfront.Chang
 	if err := c.bindWhere(); err != nil {
 		return nil, err
 	}
+	c.key = onlyKey(t, predicate.Terms(c.filter, t))
 	if t.Partitioned() {
 		var all bool
 		if c.scope, all, err = partition.Matching(t, c.filter); !all && c.scope == nil {
 			c.scope = []uint32{}
 		}
-	}
-	if err == nil && s.Returning != nil {
-		c.returning, err = newReturning(t, s.Table, s.Alias, s.Tree, s.Returning, env)
 	}
 	return c, err
 }
@@ -186,7 +193,7 @@ func (c *change) bindWhere() (err error) {
 		return nil
 	}
 	if c.filter, err = toExpr(c.where, c.tree, c.seen, c.alias, c.env); err == nil {
-		_, err = predicate.CompileFilter(c.filter, c.seen)
+		c.condition, err = predicate.CompileFilter(c.filter, c.seen)
 	}
 	if dberr.Is(err, dberr.Unsupported) {
 		c.engine, c.filter, err = true, nil, nil
@@ -214,10 +221,15 @@ func (c *change) onlyLive() {
 type assignment struct {
 	position int
 	node     *ast.Node
-	program  *predicate.Program // nil when the engine computes it, or for DEFAULT and generators
+	program  *predicate.Program // nil when the engine computes it, or for DEFAULT, generators and a plain parameter
 	kind     cellKind
 	computed int // position among the engine's columns
+	// perExecution says that the value is computed from parameters, which are constants in its program.
+	perExecution bool
 }
+
+// param is the number of the parameter that is the whole value, or 0.
+func (a *assignment) param() int { return int(a.node.GetParamRef().GetNumber()) }
 
 func (c *change) assignments(sets []sqlfront.Assignment) ([]assignment, error) {
 	out := make([]assignment, 0, len(sets))
@@ -231,7 +243,7 @@ func (c *change) assignments(sets []sqlfront.Assignment) ([]assignment, error) {
 			return nil, dberr.New(dberr.InvalidSQL, "column \"%s\" is assigned more than once", s.Column)
 		}
 		seen[position] = true
-		a := assignment{position: position, node: s.Value}
+		a := assignment{position: position, node: s.Value, perExecution: computesWithParams(s.Value)}
 		if err := c.prepareAssignment(&a); err != nil {
 			return nil, err
 		}
@@ -239,6 +251,9 @@ func (c *change) assignments(sets []sqlfront.Assignment) ([]assignment, error) {
 	}
 	return out, nil
 }
+
+// computesWithParams reports whether a value contains parameters and is more than a plain parameter.
+func computesWithParams(n *ast.Node) bool { return n.GetParamRef() == nil && ast.HasParams(n) }
 
 func (c *change) prepareAssignment(a *assignment) error {
 	switch kind, generator := generators[callName(a.node)]; {
@@ -248,6 +263,8 @@ func (c *change) prepareAssignment(a *assignment) error {
 		a.kind = kind
 	case len(c.from) > 0 || c.with != nil: // it may name their columns
 		a.kind = cellExpr
+	case a.param() >= 1 && a.param() <= len(c.env.Params): // compile reports a missing one
+		a.kind = cellParam
 	default:
 		program, err := compile(a.node, c.tree, c.seen, c.alias, c.env)
 		if dberr.Is(err, dberr.Unsupported) {
@@ -307,7 +324,7 @@ func (w *Writer) assigned(env *plan.Env, t *catalog.Table, a *assignment, seen p
 	case cellExpr:
 		return computed[a.computed], nil
 	}
-	c := cell{kind: a.kind}
+	c := cell{kind: a.kind, param: a.param()}
 	return c.eval(env, w)
 }
 

@@ -48,7 +48,6 @@ func newConflict(t *catalog.Table, s *sqlfront.Insert, env *plan.Env) (*conflict
 	ch := &change{target: target{table: t}, env: env, name: nameOf(t), alias: s.Alias, tree: s.Tree, seen: besideExcluded(t)}
 	c.change = ch
 	named := func(n *ast.Node) (*ast.Node, error) {
-		c.once = c.once || ast.HasParams(n)
 		if err := checkAmbiguous(n, t, s.Alias); err != nil {
 			return nil, err
 		}
@@ -58,7 +57,9 @@ func newConflict(t *catalog.Table, s *sqlfront.Insert, env *plan.Env) (*conflict
 	}
 	sets := slices.Clone(s.Conflict.Sets)
 	var err error
+	c.once = s.Conflict.Where != nil && ast.HasParams(s.Conflict.Where)
 	for i := range sets {
+		c.once = c.once || computesWithParams(sets[i].Value)
 		if sets[i].Value, err = named(sets[i].Value); err != nil {
 			return nil, err
 		}
@@ -70,7 +71,7 @@ func newConflict(t *catalog.Table, s *sqlfront.Insert, env *plan.Env) (*conflict
 		c.sets, err = ch.assignments(sets)
 	}
 	if err == nil && ch.filter != nil {
-		c.condition, err = predicate.CompileFilter(ch.filter, ch.seen)
+		c.condition = ch.condition
 	}
 	if ch.engine { // which is told of EXCLUDED by values; the first value it computes is the condition
 		ch.where = s.Conflict.Where

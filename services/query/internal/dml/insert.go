@@ -29,6 +29,7 @@ import (
 type PreparedInsert struct {
 	namespace string // the default namespace it was bound in
 	declared  bool   // see plan.Env: what RETURNING * stands for
+	params    int    // how many it was bound with
 	table     *catalog.Table
 	positions []int
 	rows      [][]cell
@@ -41,7 +42,8 @@ type PreparedInsert struct {
 }
 
 func (p *PreparedInsert) valid(state *catalogview.State, env *plan.Env) bool {
-	return p != nil && p.namespace == env.Namespace && state.Tables[p.table.ID] == p.table && (p.returning == nil || p.declared == env.Declared)
+	return p != nil && p.namespace == env.Namespace && p.params == len(env.Params) && state.Tables[p.table.ID] == p.table &&
+		(p.returning == nil || p.declared == env.Declared)
 }
 
 // Insert executes INSERT once. slot, when given, keeps the prepared form between calls with the same text.
@@ -119,7 +121,7 @@ func prepare(state *catalogview.State, env *plan.Env, s *sqlfront.Insert) (*Prep
 	if err != nil {
 		return nil, err
 	}
-	p := &PreparedInsert{namespace: env.Namespace, declared: env.Declared, table: t}
+	p := &PreparedInsert{namespace: env.Namespace, declared: env.Declared, params: len(env.Params), table: t}
 	if p.positions, err = writableAll(t, s.Columns); err != nil {
 		return nil, err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
@@ -47,8 +46,11 @@ func queueOf(t *catalog.Table, id catalog.Identity) []byte {
 // contended names the row that an UPDATE or DELETE is about, or else its condition.
 func (c *change) contended() []string {
 	name := queueOf(c.table, c.id)
-	if key, ok := c.onlyKey(name); ok {
-		return []string{string(key)}
+	if c.key != nil {
+		for _, value := range c.key {
+			name = datum.Append(name, value)
+		}
+		return []string{string(name)}
 	}
 	// An error leaves the name shorter, which only lets more statements wait for each other.
 	name, _ = proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(name, '?'), c.where)
@@ -56,18 +58,4 @@ func (c *change) contended() []string {
 		name = datum.Append(name, p)
 	}
 	return []string{string(name)}
-}
-
-// onlyKey is the key of the one row that the condition allows.
-func (c *change) onlyKey(name []byte) (key []byte, ok bool) {
-	terms := predicate.Terms(c.filter, c.table)
-	for i := range c.table.Key() {
-		column := c.table.KeyColumn(i).ID
-		at := slices.IndexFunc(terms, func(t predicate.Term) bool { return t.Column == column && t.Op == predicate.OpIn && len(t.Values) == 1 })
-		if at < 0 {
-			return nil, false
-		}
-		name = datum.Append(name, terms[at].Values[0])
-	}
-	return name, true
 }

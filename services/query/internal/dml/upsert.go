@@ -129,6 +129,15 @@ func (w *Writer) lookUp(ctx context.Context, u *upsert) error {
 		}
 		return nil
 	}
+	if key := u.onlyKey(); key != nil {
+		row, done, err := w.getRow(ctx, u.env, &u.batch.target, key)
+		if row != nil {
+			u.there[u.proposals[0].keys[0]] = row
+		}
+		if done {
+			return err
+		}
+	}
 	size := keyListMax
 	if len(u.keys) > 1 || len(u.keys) == 1 && !slices.Equal(u.keys[0], u.table.Key()) {
 		size = statementRowsMax // only a row's own key is found without reading all others: do that once
@@ -143,6 +152,18 @@ func (w *Writer) lookUp(ctx context.Context, u *upsert) error {
 		}
 	}
 	return nil
+}
+
+// onlyKey returns the primary key of the only row that the proposals can meet, or nil if they can meet others.
+func (u *upsert) onlyKey() []datum.Datum {
+	if len(u.proposals) != 1 || len(u.keys) != 1 || !slices.Equal(u.keys[0], u.table.Key()) || u.proposals[0].keys[0] == "" {
+		return nil
+	}
+	key := make([]datum.Datum, len(u.keys[0]))
+	for i, position := range u.keys[0] {
+		key[i] = u.proposals[0].values[position]
+	}
+	return key
 }
 
 // filter matches all rows that have a key in common with a proposal, and perhaps some more; nil when none can.

@@ -4,10 +4,12 @@
 // several partitions of a partitioned table is one request for each, and all or nothing in each. UPDATE and
 // DELETE read rows with their _seq and name it in the write; if a row changed in between the storage
 // role answers Conflict and package attempt runs the statement again from what is there now.
+//
+// It is one package because all these statements bind values, collect rows and send them with the same unexported types.
 package dml
 
 import (
-	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -60,7 +62,7 @@ type Result struct {
 }
 
 // Message is a result's text (spec 1.9).
-func Message(verb string, rows uint64) string { return fmt.Sprintf("%s %d row(s)", verb, rows) }
+func Message(verb string, rows uint64) string { return verb + " " + strconv.FormatUint(rows, 10) + " row(s)" }
 
 // table finds the table a statement writes.
 func table(state *catalogview.State, namespace string, name ast.Name) (*catalog.Table, error) {

@@ -24,6 +24,8 @@ type parsed struct {
 	statements []sqlfront.Statement
 	// insert is the prepared form of a text that is one INSERT.
 	insert atomic.Pointer[dml.PreparedInsert]
+	// change is the same for one UPDATE or DELETE.
+	change atomic.Pointer[dml.PreparedChange]
 	// arrays says that a statement compares with ANY or ALL of a parameter or text.
 	arrays bool
 }
@@ -31,6 +33,14 @@ type parsed struct {
 // is reports whether a text is one statement, s, whatever the values of its parameters.
 func (p *parsed) is(s sqlfront.Statement) bool {
 	return len(p.statements) == 1 && p.statements[0] == s && !p.arrays
+}
+
+// changeSlot is where the prepared form of an UPDATE or DELETE is kept; nil unless the text is this one statement.
+func (p *parsed) changeSlot(s sqlfront.Statement) *atomic.Pointer[dml.PreparedChange] {
+	if len(p.statements) != 1 || executed(p.statements[0]) != s {
+		return nil
+	}
+	return &p.change
 }
 
 // withArrays is the request with the lists of values that its parameters hold.

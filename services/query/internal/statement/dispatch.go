@@ -80,9 +80,9 @@ func (e *Executor) dispatch(ctx context.Context, c *call, s sqlfront.Statement) 
 	case *sqlfront.Insert:
 		return e.insert(ctx, c, s)
 	case *sqlfront.Update:
-		return e.written(c)(e.Writer.Update(ctx, &env, s, c.sent))
+		return e.written(c)(e.Writer.Update(ctx, &env, s, c.parsed.changeSlot(s), c.sent))
 	case *sqlfront.Delete:
-		return e.written(c)(e.Writer.Delete(ctx, &env, s, c.sent))
+		return e.written(c)(e.Writer.Delete(ctx, &env, s, c.parsed.changeSlot(s), c.sent))
 	case *sqlfront.WithChanges:
 		return e.withChanges(ctx, c, s)
 	case *sqlfront.Truncate:

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 )
 
 // Scan is what one scan of a measured statement has read so far.
@@ -47,7 +45,13 @@ type measured struct {
 	scan *Scan
 }
 
-func measure(ctx context.Context, req *storagev1.ScanRequest, began time.Time) measured {
+// tableRequest is a request that reads one table in one shard.
+type tableRequest interface {
+	GetTableId() uint32
+	GetShard() uint32
+}
+
+func measure(ctx context.Context, req tableRequest, began time.Time) measured {
 	in, _ := ctx.Value(measuresKey{}).(*Measures)
 	if in == nil {
 		return measured{}

@@ -105,6 +105,16 @@ func (c *Client) Read(ctx context.Context, req *storagev1.ReadRequest) (*storage
 	return resp, err
 }
 
+// GetRow reads one row by its primary key at the shard's leader.
+func (c *Client) GetRow(ctx context.Context, req *storagev1.GetRowRequest) (*storagev1.GetRowResponse, error) {
+	began := time.Now()
+	resp, err := storagev1.NewStorageServiceClient(c.shards.Shard(req.GetShard())).GetRow(ctx, req)
+	if err == nil {
+		measure(ctx, req, began).add(int64(min(len(resp.GetRow()), 1)), began)
+	}
+	return resp, err
+}
+
 // Scan opens a scan. Opening is tried again while the storage role is unavailable; once the scan has
 // begun, an error is the caller's.
 func (c *Client) Scan(ctx context.Context, req *storagev1.ScanRequest) (*Reader, error) {
