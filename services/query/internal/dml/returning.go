@@ -1,15 +1,21 @@
 package dml
 
 import (
+	"bytes"
+	"slices"
+	"sync"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/pgrow"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
+	"github.com/kalamdb/kalamdb-go/internal/rowform"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
@@ -23,6 +29,12 @@ type returning struct {
 	columns  []catalog.Column
 	programs []*predicate.Program
 	schema   *arrow.Schema
+	// types are those of the columns as PostgreSQL's clients see them.
+	types []catalog.Type
+	// encodedSchema returns the first message of an Arrow IPC stream.
+	encodedSchema func() ([]byte, error)
+	// versioned says that a value depends on the _seq of its row.
+	versioned bool
 }
 
 // newReturning binds the list. An expression that only the query engine knows is refused: the rows
@@ -46,6 +58,7 @@ func newReturning(t *catalog.Table, name ast.Name, alias string, tree *ast.Tree,
 	}
 	var err error
 	r.schema, err = rowbatch.ShownSchema(r.columns)
+	r.encodedSchema = sync.OnceValues(func() ([]byte, error) { return rowbatch.EncodeSchema(r.schema, memory.DefaultAllocator) })
 	return r, err
 }
 
@@ -108,6 +121,8 @@ func shownSystemColumns(t *catalog.Table) []catalog.Column {
 func (r *returning) add(c catalog.Column, p *predicate.Program) {
 	r.columns = append(r.columns, c)
 	r.programs = append(r.programs, p)
+	r.types = append(r.types, pgrow.TypeOf(&c))
+	r.versioned = r.versioned || slices.Contains(p.Columns(), catalog.SeqColumnID) || slices.Contains(p.Columns(), catalog.UpdatedColumnID)
 }
 
 // resultColumn names and types a column of the result, as SELECT would.
@@ -135,6 +150,27 @@ func resultColumn(alias string, n *ast.Node, p *predicate.Program, t *catalog.Ta
 	return catalog.Column{Name: name, Type: typ}
 }
 
+// Output says how the caller wants the rows of RETURNING. The zero Output asks for an Arrow IPC stream of any size.
+type Output struct {
+	// Postgres, if set, is a form of ROW_FORMAT_POSTGRES in which the rows are written instead.
+	Postgres *storagev1.RowForm
+	// Fits refuses a result that has too many bytes. It is asked before anything is written.
+	Fits func(bytes int) error
+}
+
+// Returned is the rows of RETURNING: an Arrow IPC stream, or DataRow messages if Postgres is set.
+type Returned struct {
+	Encoded  []byte
+	Postgres bool
+}
+
+// preview is the result of RETURNING for rows that were about to be written.
+type preview struct {
+	of       *returning
+	rows     [][]byte
+	returned *Returned
+}
+
 // preview computes the rows from those that are about to be written, except their versions. What cannot be computed or returned has to be found now:
 // afterwards the statement would fail, and have written.
 func (r *returning) preview(env *plan.Env, b *batch, s *Sent) error {
@@ -144,42 +180,81 @@ func (r *returning) preview(env *plan.Env, b *batch, s *Sent) error {
 			rows = append(append(append(rows, p.write.GetRows()...), p.changed.GetRows()...), p.same.Rows...)
 		}
 	}
-	written := &storagev1.TableWriteResult{Rows: rows, Seqs: make([]uint64, len(rows))}
-	batch, err := r.build(env, []*storagev1.TableWriteResult{written}, b.operation == storagev1.Operation_OPERATION_DELETE)
+	returned, err := r.encode(env, s.Output.Postgres, rowList{rows, make([]uint64, len(rows))}, b.operation == storagev1.Operation_OPERATION_DELETE)
 	if err != nil {
 		return err
 	}
-	defer batch.Release()
-	if env.Returnable == nil {
+	s.preview = preview{r, rows, returned}
+	if s.Output.Fits == nil {
 		return nil
 	}
-	return env.Returnable(batch)
+	return s.Output.Fits(len(returned.Encoded))
 }
 
-// build computes the rows. written is nil when nothing was.
-func (r *returning) build(env *plan.Env, written []*storagev1.TableWriteResult, deleted bool) (arrow.RecordBatch, error) {
-	b := rowbatch.NewBuilder(memory.DefaultAllocator, r.schema, r.columns)
-	defer b.Release()
+// build computes the rows. That is the preview if storage has stored the same rows, and their versions are not shown.
+func (r *returning) build(env *plan.Env, s *Sent, written []*storagev1.TableWriteResult, deleted bool) (*Returned, error) {
+	var all rowList
 	for _, part := range written {
-		if err := r.appendTo(b, env, part, deleted); err != nil {
+		if n := len(part.GetRows()); n != len(part.GetSeqs()) {
+			return nil, dberr.New(dberr.Internal, "the storage role returned %d rows for %d versions", n, len(part.GetSeqs()))
+		}
+		all.Rows, all.Seqs = append(all.Rows, part.GetRows()...), append(all.Seqs, part.GetSeqs()...)
+	}
+	if s.preview.of == r && !r.versioned && slices.EqualFunc(s.preview.rows, all.Rows, bytes.Equal) {
+		return s.preview.returned, nil
+	}
+	return r.encode(env, s.Output.Postgres, all, deleted)
+}
+
+// encode computes the rows and writes them in PostgreSQL's form, or as Arrow if that is nil.
+func (r *returning) encode(env *plan.Env, postgres *storagev1.RowForm, rows rowList, deleted bool) (*Returned, error) {
+	if postgres != nil {
+		w, err := rowform.New(postgres, r.types)
+		if err != nil {
 			return nil, err
 		}
+		if err := r.each(env, rows, deleted, w.Append); err != nil {
+			return nil, err
+		}
+		return &Returned{Encoded: w.Finish(), Postgres: true}, nil
 	}
-	return b.NewBatch(), nil
+	schema, err := r.encodedSchema()
+	if err != nil {
+		return nil, err
+	}
+	b := rowbatch.NewBuilder(memory.DefaultAllocator, r.schema, r.columns)
+	defer b.Release()
+	err = r.each(env, rows, deleted, func(values []datum.Datum) error {
+		for i, v := range values {
+			if err := b.Append(i, v); err != nil {
+				return err
+			}
+		}
+		b.EndRow()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	batch := b.NewBatch()
+	defer batch.Release()
+	message, err := rowbatch.EncodeMessage(batch, memory.DefaultAllocator)
+	if err != nil {
+		return nil, err
+	}
+	return &Returned{Encoded: rowbatch.Stream(schema, message)}, nil
 }
 
-func (r *returning) appendTo(b *rowbatch.Builder, env *plan.Env, written *storagev1.TableWriteResult, deleted bool) error {
-	if n := len(written.GetRows()); n != len(written.GetSeqs()) {
-		return dberr.New(dberr.Internal, "the storage role returned %d rows for %d versions", n, len(written.GetSeqs()))
-	}
-	row := storedrow.New(r.table)
+// each computes the values of each row. visit must not keep them.
+func (r *returning) each(env *plan.Env, rows rowList, deleted bool, visit func([]datum.Datum) error) error {
+	row, values := storedrow.New(r.table), make([]datum.Datum, len(r.programs))
 	row.Deleted = deleted
 	penv := predicateEnv(env)
-	for i, encoded := range written.GetRows() {
+	for i, encoded := range rows.Rows {
 		if err := rowcodec.DecodeStored(encoded, r.table, &row.Row); err != nil {
 			return err
 		}
-		row.Seq = written.GetSeqs()[i]
+		row.Seq = rows.Seqs[i]
 		for j, p := range r.programs {
 			v, err := p.Eval(penv, row)
 			if err == nil && !v.IsNull() {
@@ -188,11 +263,11 @@ func (r *returning) appendTo(b *rowbatch.Builder, env *plan.Env, written *storag
 			if err != nil {
 				return err
 			}
-			if err := b.Append(j, v); err != nil {
-				return err
-			}
+			values[j] = v
 		}
-		b.EndRow()
+		if err := visit(values); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -27,6 +27,9 @@ const writesAtOnce = 8
 // Sent is what became of a statement's writes. It outlives an attempt: a partition that was written is not written
 // again when another one makes the statement start anew. A repeated request asks partitions that were never written too.
 type Sent struct {
+	// Output is how the rows of RETURNING are wanted. Statements of a transaction always return Arrow.
+	Output  Output
+	preview preview
 	// conflict is the statement's ON CONFLICT, once it has looked which rows are there; nil else.
 	conflict *conflict
 
@@ -172,6 +175,6 @@ func (s *Sent) result(env *plan.Env, b *batch, verb string, ret *returning) (*Re
 		return result, nil
 	}
 	var err error
-	result.Returning, err = ret.build(env, told, b.operation == storagev1.Operation_OPERATION_DELETE)
+	result.Returning, err = ret.build(env, s, told, b.operation == storagev1.Operation_OPERATION_DELETE)
 	return result, err
 }

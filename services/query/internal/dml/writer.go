@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/keyqueue"
@@ -53,8 +51,8 @@ type Result struct {
 	Rows       uint64
 	Durability storagev1.Durability
 	Position   uint64
-	// Returning holds the rows of RETURNING; the caller releases it. Nil without the clause.
-	Returning arrow.RecordBatch
+	// Returning holds the rows of RETURNING; nil without the clause.
+	Returning *Returned
 	// Writes is how many writes of a transaction the statement is.
 	Writes int
 	// Committed is set for a statement of a transaction: it makes what the statement did of the commit's answer.
@@ -62,7 +60,9 @@ type Result struct {
 }
 
 // Message is a result's text (spec 1.9).
-func Message(verb string, rows uint64) string { return verb + " " + strconv.FormatUint(rows, 10) + " row(s)" }
+func Message(verb string, rows uint64) string {
+	return verb + " " + strconv.FormatUint(rows, 10) + " row(s)"
+}
 
 // table finds the table a statement writes.
 func table(state *catalogview.State, namespace string, name ast.Name) (*catalog.Table, error) {

@@ -184,8 +184,15 @@ func (e *Executor) written(c *call) func(*dml.Result, error) (*queryv1.Statement
 		if r.Returning == nil {
 			return result, nil
 		}
-		defer r.Returning.Release()
-		result.ArrowIpc, err = encodeBatch(r.Returning, c.bytesLeft)
-		return result, err
+		if err := c.fits(len(r.Returning.Encoded)); err != nil {
+			return nil, err
+		}
+		*c.bytesLeft -= len(r.Returning.Encoded)
+		if r.Returning.Postgres {
+			result.Rows = r.Returning.Encoded
+		} else {
+			result.ArrowIpc = r.Returning.Encoded
+		}
+		return result, nil
 	}
 }

@@ -284,6 +284,7 @@ func (e *Executor) run(ctx context.Context, c *call, s sqlfront.Statement) (*que
 	ctx, cancel := e.withTimeout(ctx)
 	defer cancel()
 	c.now, c.sent = began, dml.NewSent()
+	c.sent.Output = c.output()
 	record := e.record(c, s)
 	result, err := e.execute(record.inContext(ctx), c, s)
 	err = timeoutError(ctx, err)

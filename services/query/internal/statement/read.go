@@ -6,13 +6,13 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/dml"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
@@ -22,13 +22,24 @@ import (
 
 func (c *call) env() plan.Env {
 	return plan.Env{Identity: c.id, Namespace: c.namespace, Params: c.params, NowUS: c.now.UnixMicro(),
-		Consistency: c.consistency, MaxStalenessMS: c.maxStalenessMS, Transaction: c.staged(), Returnable: c.returnable, Settings: c.settings, Declared: c.declared, Lease: c.lease}
+		Consistency: c.consistency, MaxStalenessMS: c.maxStalenessMS, Transaction: c.staged(), Settings: c.settings, Declared: c.declared, Lease: c.lease}
 }
 
-func (c *call) returnable(batch arrow.RecordBatch) error {
-	left := *c.bytesLeft
-	_, err := encodeBatch(batch, &left)
-	return err
+// output is how the rows of RETURNING are wanted. A caller that sends any statement with a form expects them as Arrow.
+func (c *call) output() dml.Output {
+	out := dml.Output{Fits: c.fits}
+	if c.form.GetFormat() == storagev1.RowFormat_ROW_FORMAT_POSTGRES && !c.anyStatement {
+		out.Postgres = c.form
+	}
+	return out
+}
+
+// fits refuses a result that is larger than the rest of the request's budget.
+func (c *call) fits(bytes int) error {
+	if bytes > *c.bytesLeft {
+		return errResultBytes
+	}
+	return nil
 }
 
 // staged is the transaction that the statement belongs to; nil when it stands alone.

@@ -88,23 +88,3 @@ func textBytes(batch arrow.RecordBatch) (n int) {
 	}
 	return n
 }
-
-// encodeBatch writes one batch as a complete stream.
-func encodeBatch(batch arrow.RecordBatch, left *int) ([]byte, error) {
-	var buf bytes.Buffer
-	if textBytes(batch) > *left {
-		return nil, errResultBytes
-	}
-	w := ipc.NewWriter(&buf, ipc.WithSchema(batch.Schema()))
-	if err := w.Write(batch); err != nil {
-		return nil, dberr.New(dberr.Internal, "encode returned rows: %w", err)
-	}
-	if err := w.Close(); err != nil {
-		return nil, dberr.New(dberr.Internal, "encode returned rows: %w", err)
-	}
-	if err := withinBudget(&buf, left); err != nil {
-		return nil, err
-	}
-	*left -= buf.Len()
-	return buf.Bytes(), nil
-}
