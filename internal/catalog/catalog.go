@@ -159,6 +159,11 @@ const (
 	DefaultUUIDV4      DefaultKind = 7 // gen_random_uuid()
 )
 
+// Volatile reports whether the default gives each row another value.
+func (k DefaultKind) Volatile() bool {
+	return k == DefaultSnowflakeID || k == DefaultUUIDV7 || k == DefaultULID || k == DefaultUUIDV4
+}
+
 // Default is what the shard leader fills in for a column that an INSERT leaves out.
 type Default struct {
 	Kind DefaultKind
@@ -187,6 +192,9 @@ type Column struct {
 	// the column gets with NOT NULL, if another.
 	NotNullJob  string
 	NotNullType Type
+	// BackfillJob is the job that gives existing rows values of the default Backfill, with which the column was added. Both are empty once it has ended.
+	BackfillJob string      `json:",omitempty"`
+	Backfill    DefaultKind `json:",omitempty"`
 	// WithTimeZone says that a Timestamp holds points in time, as TIMESTAMPTZ does. Values are the same with and without;
 	// AT TIME ZONE turns them into a local time, and those of a plain TIMESTAMP from one.
 	WithTimeZone bool

@@ -33,6 +33,8 @@ const (
 	FormatPrivileges = 9
 	// FormatLogins added BindLogin.
 	FormatLogins = 9
+	// FormatBackfill added Column.backfill_job.
+	FormatBackfill = 9
 	// Format is the newest, for Node.format.
 	Format = FormatPrivileges
 )
@@ -42,7 +44,8 @@ func needsPrivilegesFormat(c *catalogv1.Command) bool {
 	restored := slices.ContainsFunc(c.GetRestoreTable().GetTable().GetPolicies(), func(p *catalogv1.Policy) bool {
 		return len(p.GetUsingFormerNamespaces())+len(p.GetCheckFormerNamespaces()) > 0
 	})
-	return restored || c.GetCreateNamespace().GetOptions() != "" ||
+	backfills := func(a *catalogv1.AlterTable) bool { return a.GetAddColumn().GetBackfillJob() != "" }
+	return restored || backfills(c.GetAlterTable()) || slices.ContainsFunc(c.GetAlterTable().GetMore(), backfills) || c.GetCreateNamespace().GetOptions() != "" ||
 		c.GetCreateTopic().GetTopic().GetGrants() != nil || c.GetRestoreTopic().GetTopic().GetGrants() != nil ||
 		c.GetAlterTopic().GetGrant() != nil || c.GetAlterTopic().GetRevoke() != nil ||
 		c.GetFinishErase().GetRememberName() || c.GetDisownUser() != nil || c.GetBindLogin() != nil ||

@@ -21,6 +21,29 @@ const (
 	JobNotNullPrefix = "NN-"
 )
 
+// JobBackfill is the type of a job that gives existing rows their values in columns that were added with a volatile default.
+const (
+	JobBackfill       = "backfill"
+	JobBackfillPrefix = "BF-"
+	// backfillRetries is how often the job is tried again when a shard cannot be asked. It goes on where it was.
+	backfillRetries = 8
+)
+
+// BackfillJob describes such a job for a table.
+func BackfillJob(t *catalogv1.Table, id string) *catalogv1.Job {
+	return &catalogv1.Job{JobId: id, Type: JobBackfill, Namespace: t.GetNamespace(), TableName: t.GetName(), TableId: t.GetId(), MaxRetries: backfillRetries}
+}
+
+// Backfills reports whether a column of the table waits for a job of that type.
+func (t *Table) Backfills(job string) bool {
+	for i := range t.Columns {
+		if t.Columns[i].BackfillJob == job {
+			return true
+		}
+	}
+	return false
+}
+
 // JobCheck is the type of a job that looks whether all rows meet a CHECK constraint. ALTER TABLE makes it, and how it ends decides.
 const (
 	JobCheck       = "check"

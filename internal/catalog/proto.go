@@ -36,7 +36,8 @@ func TableToProto(t *Table) *catalogv1.Table {
 func ColumnToProto(c *Column) *catalogv1.Column {
 	p := &catalogv1.Column{Id: c.ID, Name: FoldName(c.Name), Type: TypeToProto(c.Type), NotNull: c.NotNull,
 		PrimaryKey: c.PrimaryKey, Hidden: c.Hidden, Unique: c.Unique,
-		Default: &catalogv1.Default{Kind: catalogv1.DefaultKind(c.Default.Kind), Literal: c.Default.Literal}, Missing: c.Missing, NotNullJob: c.NotNullJob}
+		Default: &catalogv1.Default{Kind: catalogv1.DefaultKind(c.Default.Kind), Literal: c.Default.Literal}, Missing: c.Missing, NotNullJob: c.NotNullJob,
+		BackfillJob: c.BackfillJob, Backfill: catalogv1.DefaultKind(c.Backfill)}
 	if !c.Hidden {
 		p.WrittenName = WrittenName(c.Name)
 	}
@@ -96,7 +97,7 @@ func TableFromProto(p *catalogv1.Table) *Table {
 		t.Columns = append(t.Columns, Column{ID: c.GetId(), Name: cmp.Or(c.GetWrittenName(), c.GetName()), Type: TypeFromProto(c.GetType()),
 			NotNull: c.GetNotNull(), PrimaryKey: c.GetPrimaryKey(), Unique: c.GetUnique(), Hidden: c.GetHidden(),
 			Default: Default{Kind: DefaultKind(c.GetDefault().GetKind()), Literal: c.GetDefault().GetLiteral()}, Missing: c.GetMissing(),
-			NotNullJob: c.GetNotNullJob(), NotNullType: TypeFromProto(c.GetNotNullType()),
+			NotNullJob: c.GetNotNullJob(), NotNullType: TypeFromProto(c.GetNotNullType()), BackfillJob: c.GetBackfillJob(), Backfill: DefaultKind(c.GetBackfill()),
 			WithTimeZone: c.GetType().GetWithTimeZone(), Modifier: modifierFromProto(c.GetType())})
 	}
 	for _, x := range p.GetIndexes() {

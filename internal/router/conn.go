@@ -39,7 +39,7 @@ func takesLong(method string) bool {
 		storagev1.StorageService_RestoreUser_FullMethodName, storagev1.StorageService_RestoreRows_FullMethodName,
 		storagev1.StorageService_MoveSegments_FullMethodName, storagev1.StorageService_SurveyUser_FullMethodName,
 		storagev1.StorageService_EraseUser_FullMethodName, storagev1.StorageService_CountNulls_FullMethodName,
-		storagev1.StorageService_CountStorage_FullMethodName:
+		storagev1.StorageService_CountStorage_FullMethodName, storagev1.StorageService_Backfill_FullMethodName:
 		return true
 	}
 	return strings.HasPrefix(method, clusterService)

@@ -42,7 +42,8 @@ func (s *Storage) makeFeatures() {
 	s.jobs = job.New(job.Config{Catalog: s.catalog, Commands: s.commands, Flush: s.tiering.FlushShard, Compact: s.tiering.CompactShard, Move: s.tiering.MoveShard,
 		Whole: map[string]job.Whole{catalog.JobBackup: s.backups.Backup, catalog.JobRestore: s.backups.Restore, catalog.JobRestoreUser: s.userRestores.Run,
 			catalog.JobErase: s.eraser.Run, catalog.JobUserCleanup: s.eraser.Run,
-			catalog.JobNotNull: s.tableJobs.RunNotNull, catalog.JobCheck: s.tableJobs.RunCheck, catalog.JobIndex: s.tableJobs.RunIndex},
+			catalog.JobNotNull: s.tableJobs.RunNotNull, catalog.JobCheck: s.tableJobs.RunCheck, catalog.JobIndex: s.tableJobs.RunIndex,
+			catalog.JobBackfill: s.tableJobs.RunBackfill},
 		NodeID: uint32(s.member.NodeID), Now: s.cfg.Now, Logger: s.cfg.Logger})
 }
 

@@ -1080,7 +1080,11 @@ type Column struct {
 	NotNullAdded bool `protobuf:"varint,12,opt,name=not_null_added,json=notNullAdded,proto3" json:"not_null_added,omitempty"`
 	// The name as its statement wrote it, where that is not the name above or no name of formats before 8: names are found in any case and
 	// shown as written.
-	WrittenName   string `protobuf:"bytes,13,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
+	WrittenName string `protobuf:"bytes,13,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
+	// The job that gives existing rows their values, if the column was added with a default that generates ids; empty once it has ended. backfill is the kind
+	// of that default, which may have been changed since. Nodes that read format 9.
+	BackfillJob   string      `protobuf:"bytes,40,opt,name=backfill_job,json=backfillJob,proto3" json:"backfill_job,omitempty"`
+	Backfill      DefaultKind `protobuf:"varint,41,opt,name=backfill,proto3,enum=catalog.v1.DefaultKind" json:"backfill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1204,6 +1208,20 @@ func (x *Column) GetWrittenName() string {
 		return x.WrittenName
 	}
 	return ""
+}
+
+func (x *Column) GetBackfillJob() string {
+	if x != nil {
+		return x.BackfillJob
+	}
+	return ""
+}
+
+func (x *Column) GetBackfill() DefaultKind {
+	if x != nil {
+		return x.Backfill
+	}
+	return DefaultKind_DEFAULT_KIND_UNSPECIFIED
 }
 
 type Table struct {
@@ -11851,7 +11869,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\t_fraction\"P\n" +
 	"\aDefault\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.catalog.v1.DefaultKindR\x04kind\x12\x18\n" +
-	"\aliteral\x18\x02 \x01(\fR\aliteral\"\xa8\x03\n" +
+	"\aliteral\x18\x02 \x01(\fR\aliteral\"\x80\x04\n" +
 	"\x06Column\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12$\n" +
@@ -11868,7 +11886,9 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"notNullJob\x124\n" +
 	"\rnot_null_type\x18\v \x01(\v2\x10.catalog.v1.TypeR\vnotNullType\x12$\n" +
 	"\x0enot_null_added\x18\f \x01(\bR\fnotNullAdded\x12!\n" +
-	"\fwritten_name\x18\r \x01(\tR\vwrittenName\"\xa1\x06\n" +
+	"\fwritten_name\x18\r \x01(\tR\vwrittenName\x12!\n" +
+	"\fbackfill_job\x18( \x01(\tR\vbackfillJob\x123\n" +
+	"\bbackfill\x18) \x01(\x0e2\x17.catalog.v1.DefaultKindR\bbackfill\"\xa1\x06\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -13048,216 +13068,217 @@ var file_catalog_v1_catalog_proto_depIdxs = []int32{
 	14,  // 3: catalog.v1.Column.type:type_name -> catalog.v1.Type
 	15,  // 4: catalog.v1.Column.default:type_name -> catalog.v1.Default
 	14,  // 5: catalog.v1.Column.not_null_type:type_name -> catalog.v1.Type
-	3,   // 6: catalog.v1.Table.kind:type_name -> catalog.v1.TableKind
-	16,  // 7: catalog.v1.Table.columns:type_name -> catalog.v1.Column
-	4,   // 8: catalog.v1.Table.access_level:type_name -> catalog.v1.AccessLevel
-	22,  // 9: catalog.v1.Table.options:type_name -> catalog.v1.TableOptions
-	20,  // 10: catalog.v1.Table.indexes:type_name -> catalog.v1.Index
-	5,   // 11: catalog.v1.Table.row_security:type_name -> catalog.v1.RowSecurity
-	19,  // 12: catalog.v1.Table.policies:type_name -> catalog.v1.Policy
-	18,  // 13: catalog.v1.Table.checks:type_name -> catalog.v1.Check
-	143, // 14: catalog.v1.Check.filter:type_name -> expr.v1.Expr
-	6,   // 15: catalog.v1.Policy.command:type_name -> catalog.v1.PolicyCommand
-	21,  // 16: catalog.v1.Index.columns:type_name -> catalog.v1.IndexColumn
-	26,  // 17: catalog.v1.Topic.sources:type_name -> catalog.v1.TopicSource
-	25,  // 18: catalog.v1.Topic.pauses:type_name -> catalog.v1.TopicPause
-	24,  // 19: catalog.v1.Topic.grants:type_name -> catalog.v1.TopicGrants
-	7,   // 20: catalog.v1.TopicSource.operation:type_name -> catalog.v1.TopicOperation
-	8,   // 21: catalog.v1.TopicSource.payload:type_name -> catalog.v1.TopicPayload
-	143, // 22: catalog.v1.TopicSource.filter:type_name -> expr.v1.Expr
-	16,  // 23: catalog.v1.View.columns:type_name -> catalog.v1.Column
-	28,  // 24: catalog.v1.View.sources:type_name -> catalog.v1.ViewSource
-	0,   // 25: catalog.v1.User.role:type_name -> catalog.v1.Role
-	33,  // 26: catalog.v1.User.api_keys:type_name -> catalog.v1.ApiKey
-	31,  // 27: catalog.v1.User.sessions:type_name -> catalog.v1.LoginSession
-	32,  // 28: catalog.v1.LoginSession.tokens:type_name -> catalog.v1.RefreshToken
-	9,   // 29: catalog.v1.Job.status:type_name -> catalog.v1.JobStatus
-	35,  // 30: catalog.v1.Job.progress:type_name -> catalog.v1.JobProgress
-	37,  // 31: catalog.v1.ApplyRequest.command:type_name -> catalog.v1.Command
-	77,  // 32: catalog.v1.Command.create_namespace:type_name -> catalog.v1.CreateNamespace
-	79,  // 33: catalog.v1.Command.drop_namespace:type_name -> catalog.v1.DropNamespace
-	80,  // 34: catalog.v1.Command.create_table:type_name -> catalog.v1.CreateTable
-	95,  // 35: catalog.v1.Command.drop_table:type_name -> catalog.v1.DropTable
-	96,  // 36: catalog.v1.Command.create_user:type_name -> catalog.v1.CreateUser
-	97,  // 37: catalog.v1.Command.alter_user:type_name -> catalog.v1.AlterUser
-	105, // 38: catalog.v1.Command.drop_user:type_name -> catalog.v1.DropUser
-	106, // 39: catalog.v1.Command.restore_user:type_name -> catalog.v1.RestoreUser
-	107, // 40: catalog.v1.Command.record_login:type_name -> catalog.v1.RecordLogin
-	108, // 41: catalog.v1.Command.table_purged:type_name -> catalog.v1.TablePurged
-	109, // 42: catalog.v1.Command.revoke_tokens:type_name -> catalog.v1.RevokeTokens
-	110, // 43: catalog.v1.Command.init_cluster:type_name -> catalog.v1.InitCluster
-	68,  // 44: catalog.v1.Command.register_node:type_name -> catalog.v1.RegisterNode
-	69,  // 45: catalog.v1.Command.set_node_status:type_name -> catalog.v1.SetNodeStatus
-	70,  // 46: catalog.v1.Command.remove_node:type_name -> catalog.v1.RemoveNode
-	71,  // 47: catalog.v1.Command.set_replica:type_name -> catalog.v1.SetReplica
-	72,  // 48: catalog.v1.Command.remove_replica:type_name -> catalog.v1.RemoveReplica
-	76,  // 49: catalog.v1.Command.verify:type_name -> catalog.v1.VerifyCatalog
-	67,  // 50: catalog.v1.Command.use_format:type_name -> catalog.v1.UseFormat
-	111, // 51: catalog.v1.Command.create_job:type_name -> catalog.v1.CreateJob
-	112, // 52: catalog.v1.Command.update_job:type_name -> catalog.v1.UpdateJob
-	81,  // 53: catalog.v1.Command.alter_table:type_name -> catalog.v1.AlterTable
-	86,  // 54: catalog.v1.Command.create_storage:type_name -> catalog.v1.CreateStorage
-	87,  // 55: catalog.v1.Command.alter_storage:type_name -> catalog.v1.AlterStorage
-	88,  // 56: catalog.v1.Command.drop_storage:type_name -> catalog.v1.DropStorage
-	57,  // 57: catalog.v1.Command.record_backup:type_name -> catalog.v1.RecordBackup
-	59,  // 58: catalog.v1.Command.restore_table:type_name -> catalog.v1.RestoreTable
-	60,  // 59: catalog.v1.Command.restore_versions:type_name -> catalog.v1.RestoreVersions
-	62,  // 60: catalog.v1.Command.finish_restore:type_name -> catalog.v1.FinishRestore
-	63,  // 61: catalog.v1.Command.abandon_restore:type_name -> catalog.v1.AbandonRestore
-	64,  // 62: catalog.v1.Command.restore_accounts:type_name -> catalog.v1.RestoreAccounts
-	65,  // 63: catalog.v1.Command.create_user_keys:type_name -> catalog.v1.CreateUserKeys
-	54,  // 64: catalog.v1.Command.destroy_user_key:type_name -> catalog.v1.DestroyUserKey
-	55,  // 65: catalog.v1.Command.set_cluster_key:type_name -> catalog.v1.SetClusterKey
-	78,  // 66: catalog.v1.Command.alter_namespace:type_name -> catalog.v1.AlterNamespace
-	113, // 67: catalog.v1.Command.begin_erase:type_name -> catalog.v1.BeginErase
-	114, // 68: catalog.v1.Command.update_erasure:type_name -> catalog.v1.UpdateErasure
-	115, // 69: catalog.v1.Command.finish_erase:type_name -> catalog.v1.FinishErase
-	116, // 70: catalog.v1.Command.disown_user:type_name -> catalog.v1.DisownUser
-	99,  // 71: catalog.v1.Command.bind_login:type_name -> catalog.v1.BindLogin
-	51,  // 72: catalog.v1.Command.define:type_name -> catalog.v1.Define
-	98,  // 73: catalog.v1.Command.set_api_key:type_name -> catalog.v1.SetApiKey
-	100, // 74: catalog.v1.Command.use_refresh_token:type_name -> catalog.v1.UseRefreshToken
-	102, // 75: catalog.v1.Command.set_gateway_secret:type_name -> catalog.v1.SetGatewaySecret
-	45,  // 76: catalog.v1.Command.write_audit:type_name -> catalog.v1.WriteAudit
-	38,  // 77: catalog.v1.Command.create_topic:type_name -> catalog.v1.CreateTopic
-	39,  // 78: catalog.v1.Command.alter_topic:type_name -> catalog.v1.AlterTopic
-	44,  // 79: catalog.v1.Command.drop_topic:type_name -> catalog.v1.DropTopic
-	61,  // 80: catalog.v1.Command.restore_topic:type_name -> catalog.v1.RestoreTopic
-	41,  // 81: catalog.v1.Command.create_view:type_name -> catalog.v1.CreateView
-	42,  // 82: catalog.v1.Command.alter_view:type_name -> catalog.v1.AlterView
-	43,  // 83: catalog.v1.Command.drop_view:type_name -> catalog.v1.DropView
-	46,  // 84: catalog.v1.Command.audit:type_name -> catalog.v1.Audit
-	23,  // 85: catalog.v1.CreateTopic.topic:type_name -> catalog.v1.Topic
-	26,  // 86: catalog.v1.AlterTopic.add_source:type_name -> catalog.v1.TopicSource
-	26,  // 87: catalog.v1.AlterTopic.drop_source:type_name -> catalog.v1.TopicSource
-	40,  // 88: catalog.v1.AlterTopic.set_retention:type_name -> catalog.v1.TopicRetention
-	24,  // 89: catalog.v1.AlterTopic.grant:type_name -> catalog.v1.TopicGrants
-	24,  // 90: catalog.v1.AlterTopic.revoke:type_name -> catalog.v1.TopicGrants
-	27,  // 91: catalog.v1.CreateView.view:type_name -> catalog.v1.View
-	43,  // 92: catalog.v1.DropView.more:type_name -> catalog.v1.DropView
-	47,  // 93: catalog.v1.Audit.records:type_name -> catalog.v1.AuditRecord
-	10,  // 94: catalog.v1.AuditRecord.log:type_name -> catalog.v1.AuditLog
-	10,  // 95: catalog.v1.ListAuditRequest.log:type_name -> catalog.v1.AuditLog
-	48,  // 96: catalog.v1.ListAuditResponse.entries:type_name -> catalog.v1.AuditEntry
-	37,  // 97: catalog.v1.Define.commands:type_name -> catalog.v1.Command
-	51,  // 98: catalog.v1.PreviewRequest.define:type_name -> catalog.v1.Define
-	128, // 99: catalog.v1.PreviewResponse.events:type_name -> catalog.v1.WatchResponse
-	126, // 100: catalog.v1.PreviewResponse.last:type_name -> catalog.v1.ApplyResponse
-	56,  // 101: catalog.v1.SetClusterKey.key:type_name -> catalog.v1.ClusterKey
-	58,  // 102: catalog.v1.RecordBackup.backup:type_name -> catalog.v1.Backup
-	17,  // 103: catalog.v1.RestoreTable.table:type_name -> catalog.v1.Table
-	17,  // 104: catalog.v1.RestoreVersions.versions:type_name -> catalog.v1.Table
-	23,  // 105: catalog.v1.RestoreTopic.topic:type_name -> catalog.v1.Topic
-	29,  // 106: catalog.v1.FinishRestore.namespaces:type_name -> catalog.v1.Namespace
-	35,  // 107: catalog.v1.FinishRestore.progress:type_name -> catalog.v1.JobProgress
-	27,  // 108: catalog.v1.FinishRestore.views:type_name -> catalog.v1.View
-	30,  // 109: catalog.v1.RestoreAccounts.users:type_name -> catalog.v1.User
-	66,  // 110: catalog.v1.CreateUserKeys.keys:type_name -> catalog.v1.UserKey
-	73,  // 111: catalog.v1.RegisterNode.node:type_name -> catalog.v1.Node
-	11,  // 112: catalog.v1.SetNodeStatus.status:type_name -> catalog.v1.NodeStatus
-	74,  // 113: catalog.v1.SetReplica.replica:type_name -> catalog.v1.Replica
-	11,  // 114: catalog.v1.Node.status:type_name -> catalog.v1.NodeStatus
-	12,  // 115: catalog.v1.Replica.state:type_name -> catalog.v1.ReplicaState
-	74,  // 116: catalog.v1.Placement.replicas:type_name -> catalog.v1.Replica
-	17,  // 117: catalog.v1.CreateTable.table:type_name -> catalog.v1.Table
-	16,  // 118: catalog.v1.AlterTable.add_column:type_name -> catalog.v1.Column
-	91,  // 119: catalog.v1.AlterTable.rename_column:type_name -> catalog.v1.RenameColumn
-	92,  // 120: catalog.v1.AlterTable.modify_column:type_name -> catalog.v1.ModifyColumn
-	93,  // 121: catalog.v1.AlterTable.set_not_null:type_name -> catalog.v1.SetNotNull
-	94,  // 122: catalog.v1.AlterTable.set_default:type_name -> catalog.v1.SetDefault
-	4,   // 123: catalog.v1.AlterTable.set_access_level:type_name -> catalog.v1.AccessLevel
-	84,  // 124: catalog.v1.AlterTable.rename_table:type_name -> catalog.v1.RenameTable
-	20,  // 125: catalog.v1.AlterTable.create_index:type_name -> catalog.v1.Index
-	83,  // 126: catalog.v1.AlterTable.rename_index:type_name -> catalog.v1.RenameIndex
-	19,  // 127: catalog.v1.AlterTable.create_policy:type_name -> catalog.v1.Policy
-	82,  // 128: catalog.v1.AlterTable.alter_policy:type_name -> catalog.v1.AlterPolicy
-	5,   // 129: catalog.v1.AlterTable.row_security:type_name -> catalog.v1.RowSecurity
-	18,  // 130: catalog.v1.AlterTable.add_check:type_name -> catalog.v1.Check
-	81,  // 131: catalog.v1.AlterTable.more:type_name -> catalog.v1.AlterTable
-	85,  // 132: catalog.v1.CreateStorage.storage:type_name -> catalog.v1.Storage
-	18,  // 133: catalog.v1.RenameColumn.checks:type_name -> catalog.v1.Check
-	14,  // 134: catalog.v1.ModifyColumn.type:type_name -> catalog.v1.Type
-	15,  // 135: catalog.v1.SetDefault.default:type_name -> catalog.v1.Default
-	30,  // 136: catalog.v1.CreateUser.user:type_name -> catalog.v1.User
-	0,   // 137: catalog.v1.AlterUser.role:type_name -> catalog.v1.Role
-	33,  // 138: catalog.v1.SetApiKey.create:type_name -> catalog.v1.ApiKey
-	101, // 139: catalog.v1.GetGatewaySecretResponse.secret:type_name -> catalog.v1.GatewaySecret
-	73,  // 140: catalog.v1.InitCluster.node:type_name -> catalog.v1.Node
-	34,  // 141: catalog.v1.CreateJob.job:type_name -> catalog.v1.Job
-	9,   // 142: catalog.v1.UpdateJob.status:type_name -> catalog.v1.JobStatus
-	35,  // 143: catalog.v1.UpdateJob.progress:type_name -> catalog.v1.JobProgress
-	34,  // 144: catalog.v1.BeginErase.job:type_name -> catalog.v1.Job
-	119, // 145: catalog.v1.UpdateErasure.survey:type_name -> catalog.v1.ErasureSurvey
-	122, // 146: catalog.v1.UpdateErasure.nodes:type_name -> catalog.v1.ErasedNode
-	123, // 147: catalog.v1.UpdateErasure.backups:type_name -> catalog.v1.ErasedBackup
-	118, // 148: catalog.v1.UpdateErasure.kept:type_name -> catalog.v1.KeptFiles
-	119, // 149: catalog.v1.Erasure.survey:type_name -> catalog.v1.ErasureSurvey
-	122, // 150: catalog.v1.Erasure.nodes:type_name -> catalog.v1.ErasedNode
-	123, // 151: catalog.v1.Erasure.backups:type_name -> catalog.v1.ErasedBackup
-	118, // 152: catalog.v1.Erasure.kept:type_name -> catalog.v1.KeptFiles
-	120, // 153: catalog.v1.ErasureSurvey.tables:type_name -> catalog.v1.ErasedTable
-	121, // 154: catalog.v1.ErasureSurvey.files:type_name -> catalog.v1.ErasedFile
-	117, // 155: catalog.v1.ListErasuresResponse.erasures:type_name -> catalog.v1.Erasure
-	17,  // 156: catalog.v1.ApplyResponse.table:type_name -> catalog.v1.Table
-	30,  // 157: catalog.v1.ApplyResponse.user:type_name -> catalog.v1.User
-	34,  // 158: catalog.v1.ApplyResponse.job:type_name -> catalog.v1.Job
-	85,  // 159: catalog.v1.ApplyResponse.storage:type_name -> catalog.v1.Storage
-	66,  // 160: catalog.v1.ApplyResponse.user_keys:type_name -> catalog.v1.UserKey
-	23,  // 161: catalog.v1.ApplyResponse.topic:type_name -> catalog.v1.Topic
-	27,  // 162: catalog.v1.ApplyResponse.view:type_name -> catalog.v1.View
-	130, // 163: catalog.v1.WatchResponse.snapshot:type_name -> catalog.v1.Snapshot
-	29,  // 164: catalog.v1.WatchResponse.namespace_created:type_name -> catalog.v1.Namespace
-	17,  // 165: catalog.v1.WatchResponse.table_changed:type_name -> catalog.v1.Table
-	73,  // 166: catalog.v1.WatchResponse.node_changed:type_name -> catalog.v1.Node
-	75,  // 167: catalog.v1.WatchResponse.placement_changed:type_name -> catalog.v1.Placement
-	129, // 168: catalog.v1.WatchResponse.alive:type_name -> catalog.v1.Alive
-	85,  // 169: catalog.v1.WatchResponse.storage_changed:type_name -> catalog.v1.Storage
-	23,  // 170: catalog.v1.WatchResponse.topic_changed:type_name -> catalog.v1.Topic
-	27,  // 171: catalog.v1.WatchResponse.view_changed:type_name -> catalog.v1.View
-	29,  // 172: catalog.v1.Snapshot.namespaces:type_name -> catalog.v1.Namespace
-	17,  // 173: catalog.v1.Snapshot.tables:type_name -> catalog.v1.Table
-	73,  // 174: catalog.v1.Snapshot.nodes:type_name -> catalog.v1.Node
-	75,  // 175: catalog.v1.Snapshot.placements:type_name -> catalog.v1.Placement
-	85,  // 176: catalog.v1.Snapshot.storages:type_name -> catalog.v1.Storage
-	23,  // 177: catalog.v1.Snapshot.topics:type_name -> catalog.v1.Topic
-	27,  // 178: catalog.v1.Snapshot.views:type_name -> catalog.v1.View
-	30,  // 179: catalog.v1.GetUserResponse.user:type_name -> catalog.v1.User
-	30,  // 180: catalog.v1.ListUsersResponse.users:type_name -> catalog.v1.User
-	34,  // 181: catalog.v1.ListJobsResponse.jobs:type_name -> catalog.v1.Job
-	17,  // 182: catalog.v1.ListTableVersionsResponse.tables:type_name -> catalog.v1.Table
-	66,  // 183: catalog.v1.ListUserKeysResponse.keys:type_name -> catalog.v1.UserKey
-	58,  // 184: catalog.v1.ListBackupsResponse.backups:type_name -> catalog.v1.Backup
-	36,  // 185: catalog.v1.CatalogService.Apply:input_type -> catalog.v1.ApplyRequest
-	127, // 186: catalog.v1.CatalogService.Watch:input_type -> catalog.v1.WatchRequest
-	131, // 187: catalog.v1.CatalogService.GetUser:input_type -> catalog.v1.GetUserRequest
-	133, // 188: catalog.v1.CatalogService.ListUsers:input_type -> catalog.v1.ListUsersRequest
-	135, // 189: catalog.v1.CatalogService.ListJobs:input_type -> catalog.v1.ListJobsRequest
-	137, // 190: catalog.v1.CatalogService.ListTableVersions:input_type -> catalog.v1.ListTableVersionsRequest
-	124, // 191: catalog.v1.CatalogService.ListErasures:input_type -> catalog.v1.ListErasuresRequest
-	89,  // 192: catalog.v1.CatalogService.CheckStorage:input_type -> catalog.v1.CheckStorageRequest
-	139, // 193: catalog.v1.CatalogService.ListUserKeys:input_type -> catalog.v1.ListUserKeysRequest
-	141, // 194: catalog.v1.CatalogService.ListBackups:input_type -> catalog.v1.ListBackupsRequest
-	52,  // 195: catalog.v1.CatalogService.Preview:input_type -> catalog.v1.PreviewRequest
-	49,  // 196: catalog.v1.CatalogService.ListAudit:input_type -> catalog.v1.ListAuditRequest
-	103, // 197: catalog.v1.CatalogService.GetGatewaySecret:input_type -> catalog.v1.GetGatewaySecretRequest
-	126, // 198: catalog.v1.CatalogService.Apply:output_type -> catalog.v1.ApplyResponse
-	128, // 199: catalog.v1.CatalogService.Watch:output_type -> catalog.v1.WatchResponse
-	132, // 200: catalog.v1.CatalogService.GetUser:output_type -> catalog.v1.GetUserResponse
-	134, // 201: catalog.v1.CatalogService.ListUsers:output_type -> catalog.v1.ListUsersResponse
-	136, // 202: catalog.v1.CatalogService.ListJobs:output_type -> catalog.v1.ListJobsResponse
-	138, // 203: catalog.v1.CatalogService.ListTableVersions:output_type -> catalog.v1.ListTableVersionsResponse
-	125, // 204: catalog.v1.CatalogService.ListErasures:output_type -> catalog.v1.ListErasuresResponse
-	90,  // 205: catalog.v1.CatalogService.CheckStorage:output_type -> catalog.v1.CheckStorageResponse
-	140, // 206: catalog.v1.CatalogService.ListUserKeys:output_type -> catalog.v1.ListUserKeysResponse
-	142, // 207: catalog.v1.CatalogService.ListBackups:output_type -> catalog.v1.ListBackupsResponse
-	53,  // 208: catalog.v1.CatalogService.Preview:output_type -> catalog.v1.PreviewResponse
-	50,  // 209: catalog.v1.CatalogService.ListAudit:output_type -> catalog.v1.ListAuditResponse
-	104, // 210: catalog.v1.CatalogService.GetGatewaySecret:output_type -> catalog.v1.GetGatewaySecretResponse
-	198, // [198:211] is the sub-list for method output_type
-	185, // [185:198] is the sub-list for method input_type
-	185, // [185:185] is the sub-list for extension type_name
-	185, // [185:185] is the sub-list for extension extendee
-	0,   // [0:185] is the sub-list for field type_name
+	2,   // 6: catalog.v1.Column.backfill:type_name -> catalog.v1.DefaultKind
+	3,   // 7: catalog.v1.Table.kind:type_name -> catalog.v1.TableKind
+	16,  // 8: catalog.v1.Table.columns:type_name -> catalog.v1.Column
+	4,   // 9: catalog.v1.Table.access_level:type_name -> catalog.v1.AccessLevel
+	22,  // 10: catalog.v1.Table.options:type_name -> catalog.v1.TableOptions
+	20,  // 11: catalog.v1.Table.indexes:type_name -> catalog.v1.Index
+	5,   // 12: catalog.v1.Table.row_security:type_name -> catalog.v1.RowSecurity
+	19,  // 13: catalog.v1.Table.policies:type_name -> catalog.v1.Policy
+	18,  // 14: catalog.v1.Table.checks:type_name -> catalog.v1.Check
+	143, // 15: catalog.v1.Check.filter:type_name -> expr.v1.Expr
+	6,   // 16: catalog.v1.Policy.command:type_name -> catalog.v1.PolicyCommand
+	21,  // 17: catalog.v1.Index.columns:type_name -> catalog.v1.IndexColumn
+	26,  // 18: catalog.v1.Topic.sources:type_name -> catalog.v1.TopicSource
+	25,  // 19: catalog.v1.Topic.pauses:type_name -> catalog.v1.TopicPause
+	24,  // 20: catalog.v1.Topic.grants:type_name -> catalog.v1.TopicGrants
+	7,   // 21: catalog.v1.TopicSource.operation:type_name -> catalog.v1.TopicOperation
+	8,   // 22: catalog.v1.TopicSource.payload:type_name -> catalog.v1.TopicPayload
+	143, // 23: catalog.v1.TopicSource.filter:type_name -> expr.v1.Expr
+	16,  // 24: catalog.v1.View.columns:type_name -> catalog.v1.Column
+	28,  // 25: catalog.v1.View.sources:type_name -> catalog.v1.ViewSource
+	0,   // 26: catalog.v1.User.role:type_name -> catalog.v1.Role
+	33,  // 27: catalog.v1.User.api_keys:type_name -> catalog.v1.ApiKey
+	31,  // 28: catalog.v1.User.sessions:type_name -> catalog.v1.LoginSession
+	32,  // 29: catalog.v1.LoginSession.tokens:type_name -> catalog.v1.RefreshToken
+	9,   // 30: catalog.v1.Job.status:type_name -> catalog.v1.JobStatus
+	35,  // 31: catalog.v1.Job.progress:type_name -> catalog.v1.JobProgress
+	37,  // 32: catalog.v1.ApplyRequest.command:type_name -> catalog.v1.Command
+	77,  // 33: catalog.v1.Command.create_namespace:type_name -> catalog.v1.CreateNamespace
+	79,  // 34: catalog.v1.Command.drop_namespace:type_name -> catalog.v1.DropNamespace
+	80,  // 35: catalog.v1.Command.create_table:type_name -> catalog.v1.CreateTable
+	95,  // 36: catalog.v1.Command.drop_table:type_name -> catalog.v1.DropTable
+	96,  // 37: catalog.v1.Command.create_user:type_name -> catalog.v1.CreateUser
+	97,  // 38: catalog.v1.Command.alter_user:type_name -> catalog.v1.AlterUser
+	105, // 39: catalog.v1.Command.drop_user:type_name -> catalog.v1.DropUser
+	106, // 40: catalog.v1.Command.restore_user:type_name -> catalog.v1.RestoreUser
+	107, // 41: catalog.v1.Command.record_login:type_name -> catalog.v1.RecordLogin
+	108, // 42: catalog.v1.Command.table_purged:type_name -> catalog.v1.TablePurged
+	109, // 43: catalog.v1.Command.revoke_tokens:type_name -> catalog.v1.RevokeTokens
+	110, // 44: catalog.v1.Command.init_cluster:type_name -> catalog.v1.InitCluster
+	68,  // 45: catalog.v1.Command.register_node:type_name -> catalog.v1.RegisterNode
+	69,  // 46: catalog.v1.Command.set_node_status:type_name -> catalog.v1.SetNodeStatus
+	70,  // 47: catalog.v1.Command.remove_node:type_name -> catalog.v1.RemoveNode
+	71,  // 48: catalog.v1.Command.set_replica:type_name -> catalog.v1.SetReplica
+	72,  // 49: catalog.v1.Command.remove_replica:type_name -> catalog.v1.RemoveReplica
+	76,  // 50: catalog.v1.Command.verify:type_name -> catalog.v1.VerifyCatalog
+	67,  // 51: catalog.v1.Command.use_format:type_name -> catalog.v1.UseFormat
+	111, // 52: catalog.v1.Command.create_job:type_name -> catalog.v1.CreateJob
+	112, // 53: catalog.v1.Command.update_job:type_name -> catalog.v1.UpdateJob
+	81,  // 54: catalog.v1.Command.alter_table:type_name -> catalog.v1.AlterTable
+	86,  // 55: catalog.v1.Command.create_storage:type_name -> catalog.v1.CreateStorage
+	87,  // 56: catalog.v1.Command.alter_storage:type_name -> catalog.v1.AlterStorage
+	88,  // 57: catalog.v1.Command.drop_storage:type_name -> catalog.v1.DropStorage
+	57,  // 58: catalog.v1.Command.record_backup:type_name -> catalog.v1.RecordBackup
+	59,  // 59: catalog.v1.Command.restore_table:type_name -> catalog.v1.RestoreTable
+	60,  // 60: catalog.v1.Command.restore_versions:type_name -> catalog.v1.RestoreVersions
+	62,  // 61: catalog.v1.Command.finish_restore:type_name -> catalog.v1.FinishRestore
+	63,  // 62: catalog.v1.Command.abandon_restore:type_name -> catalog.v1.AbandonRestore
+	64,  // 63: catalog.v1.Command.restore_accounts:type_name -> catalog.v1.RestoreAccounts
+	65,  // 64: catalog.v1.Command.create_user_keys:type_name -> catalog.v1.CreateUserKeys
+	54,  // 65: catalog.v1.Command.destroy_user_key:type_name -> catalog.v1.DestroyUserKey
+	55,  // 66: catalog.v1.Command.set_cluster_key:type_name -> catalog.v1.SetClusterKey
+	78,  // 67: catalog.v1.Command.alter_namespace:type_name -> catalog.v1.AlterNamespace
+	113, // 68: catalog.v1.Command.begin_erase:type_name -> catalog.v1.BeginErase
+	114, // 69: catalog.v1.Command.update_erasure:type_name -> catalog.v1.UpdateErasure
+	115, // 70: catalog.v1.Command.finish_erase:type_name -> catalog.v1.FinishErase
+	116, // 71: catalog.v1.Command.disown_user:type_name -> catalog.v1.DisownUser
+	99,  // 72: catalog.v1.Command.bind_login:type_name -> catalog.v1.BindLogin
+	51,  // 73: catalog.v1.Command.define:type_name -> catalog.v1.Define
+	98,  // 74: catalog.v1.Command.set_api_key:type_name -> catalog.v1.SetApiKey
+	100, // 75: catalog.v1.Command.use_refresh_token:type_name -> catalog.v1.UseRefreshToken
+	102, // 76: catalog.v1.Command.set_gateway_secret:type_name -> catalog.v1.SetGatewaySecret
+	45,  // 77: catalog.v1.Command.write_audit:type_name -> catalog.v1.WriteAudit
+	38,  // 78: catalog.v1.Command.create_topic:type_name -> catalog.v1.CreateTopic
+	39,  // 79: catalog.v1.Command.alter_topic:type_name -> catalog.v1.AlterTopic
+	44,  // 80: catalog.v1.Command.drop_topic:type_name -> catalog.v1.DropTopic
+	61,  // 81: catalog.v1.Command.restore_topic:type_name -> catalog.v1.RestoreTopic
+	41,  // 82: catalog.v1.Command.create_view:type_name -> catalog.v1.CreateView
+	42,  // 83: catalog.v1.Command.alter_view:type_name -> catalog.v1.AlterView
+	43,  // 84: catalog.v1.Command.drop_view:type_name -> catalog.v1.DropView
+	46,  // 85: catalog.v1.Command.audit:type_name -> catalog.v1.Audit
+	23,  // 86: catalog.v1.CreateTopic.topic:type_name -> catalog.v1.Topic
+	26,  // 87: catalog.v1.AlterTopic.add_source:type_name -> catalog.v1.TopicSource
+	26,  // 88: catalog.v1.AlterTopic.drop_source:type_name -> catalog.v1.TopicSource
+	40,  // 89: catalog.v1.AlterTopic.set_retention:type_name -> catalog.v1.TopicRetention
+	24,  // 90: catalog.v1.AlterTopic.grant:type_name -> catalog.v1.TopicGrants
+	24,  // 91: catalog.v1.AlterTopic.revoke:type_name -> catalog.v1.TopicGrants
+	27,  // 92: catalog.v1.CreateView.view:type_name -> catalog.v1.View
+	43,  // 93: catalog.v1.DropView.more:type_name -> catalog.v1.DropView
+	47,  // 94: catalog.v1.Audit.records:type_name -> catalog.v1.AuditRecord
+	10,  // 95: catalog.v1.AuditRecord.log:type_name -> catalog.v1.AuditLog
+	10,  // 96: catalog.v1.ListAuditRequest.log:type_name -> catalog.v1.AuditLog
+	48,  // 97: catalog.v1.ListAuditResponse.entries:type_name -> catalog.v1.AuditEntry
+	37,  // 98: catalog.v1.Define.commands:type_name -> catalog.v1.Command
+	51,  // 99: catalog.v1.PreviewRequest.define:type_name -> catalog.v1.Define
+	128, // 100: catalog.v1.PreviewResponse.events:type_name -> catalog.v1.WatchResponse
+	126, // 101: catalog.v1.PreviewResponse.last:type_name -> catalog.v1.ApplyResponse
+	56,  // 102: catalog.v1.SetClusterKey.key:type_name -> catalog.v1.ClusterKey
+	58,  // 103: catalog.v1.RecordBackup.backup:type_name -> catalog.v1.Backup
+	17,  // 104: catalog.v1.RestoreTable.table:type_name -> catalog.v1.Table
+	17,  // 105: catalog.v1.RestoreVersions.versions:type_name -> catalog.v1.Table
+	23,  // 106: catalog.v1.RestoreTopic.topic:type_name -> catalog.v1.Topic
+	29,  // 107: catalog.v1.FinishRestore.namespaces:type_name -> catalog.v1.Namespace
+	35,  // 108: catalog.v1.FinishRestore.progress:type_name -> catalog.v1.JobProgress
+	27,  // 109: catalog.v1.FinishRestore.views:type_name -> catalog.v1.View
+	30,  // 110: catalog.v1.RestoreAccounts.users:type_name -> catalog.v1.User
+	66,  // 111: catalog.v1.CreateUserKeys.keys:type_name -> catalog.v1.UserKey
+	73,  // 112: catalog.v1.RegisterNode.node:type_name -> catalog.v1.Node
+	11,  // 113: catalog.v1.SetNodeStatus.status:type_name -> catalog.v1.NodeStatus
+	74,  // 114: catalog.v1.SetReplica.replica:type_name -> catalog.v1.Replica
+	11,  // 115: catalog.v1.Node.status:type_name -> catalog.v1.NodeStatus
+	12,  // 116: catalog.v1.Replica.state:type_name -> catalog.v1.ReplicaState
+	74,  // 117: catalog.v1.Placement.replicas:type_name -> catalog.v1.Replica
+	17,  // 118: catalog.v1.CreateTable.table:type_name -> catalog.v1.Table
+	16,  // 119: catalog.v1.AlterTable.add_column:type_name -> catalog.v1.Column
+	91,  // 120: catalog.v1.AlterTable.rename_column:type_name -> catalog.v1.RenameColumn
+	92,  // 121: catalog.v1.AlterTable.modify_column:type_name -> catalog.v1.ModifyColumn
+	93,  // 122: catalog.v1.AlterTable.set_not_null:type_name -> catalog.v1.SetNotNull
+	94,  // 123: catalog.v1.AlterTable.set_default:type_name -> catalog.v1.SetDefault
+	4,   // 124: catalog.v1.AlterTable.set_access_level:type_name -> catalog.v1.AccessLevel
+	84,  // 125: catalog.v1.AlterTable.rename_table:type_name -> catalog.v1.RenameTable
+	20,  // 126: catalog.v1.AlterTable.create_index:type_name -> catalog.v1.Index
+	83,  // 127: catalog.v1.AlterTable.rename_index:type_name -> catalog.v1.RenameIndex
+	19,  // 128: catalog.v1.AlterTable.create_policy:type_name -> catalog.v1.Policy
+	82,  // 129: catalog.v1.AlterTable.alter_policy:type_name -> catalog.v1.AlterPolicy
+	5,   // 130: catalog.v1.AlterTable.row_security:type_name -> catalog.v1.RowSecurity
+	18,  // 131: catalog.v1.AlterTable.add_check:type_name -> catalog.v1.Check
+	81,  // 132: catalog.v1.AlterTable.more:type_name -> catalog.v1.AlterTable
+	85,  // 133: catalog.v1.CreateStorage.storage:type_name -> catalog.v1.Storage
+	18,  // 134: catalog.v1.RenameColumn.checks:type_name -> catalog.v1.Check
+	14,  // 135: catalog.v1.ModifyColumn.type:type_name -> catalog.v1.Type
+	15,  // 136: catalog.v1.SetDefault.default:type_name -> catalog.v1.Default
+	30,  // 137: catalog.v1.CreateUser.user:type_name -> catalog.v1.User
+	0,   // 138: catalog.v1.AlterUser.role:type_name -> catalog.v1.Role
+	33,  // 139: catalog.v1.SetApiKey.create:type_name -> catalog.v1.ApiKey
+	101, // 140: catalog.v1.GetGatewaySecretResponse.secret:type_name -> catalog.v1.GatewaySecret
+	73,  // 141: catalog.v1.InitCluster.node:type_name -> catalog.v1.Node
+	34,  // 142: catalog.v1.CreateJob.job:type_name -> catalog.v1.Job
+	9,   // 143: catalog.v1.UpdateJob.status:type_name -> catalog.v1.JobStatus
+	35,  // 144: catalog.v1.UpdateJob.progress:type_name -> catalog.v1.JobProgress
+	34,  // 145: catalog.v1.BeginErase.job:type_name -> catalog.v1.Job
+	119, // 146: catalog.v1.UpdateErasure.survey:type_name -> catalog.v1.ErasureSurvey
+	122, // 147: catalog.v1.UpdateErasure.nodes:type_name -> catalog.v1.ErasedNode
+	123, // 148: catalog.v1.UpdateErasure.backups:type_name -> catalog.v1.ErasedBackup
+	118, // 149: catalog.v1.UpdateErasure.kept:type_name -> catalog.v1.KeptFiles
+	119, // 150: catalog.v1.Erasure.survey:type_name -> catalog.v1.ErasureSurvey
+	122, // 151: catalog.v1.Erasure.nodes:type_name -> catalog.v1.ErasedNode
+	123, // 152: catalog.v1.Erasure.backups:type_name -> catalog.v1.ErasedBackup
+	118, // 153: catalog.v1.Erasure.kept:type_name -> catalog.v1.KeptFiles
+	120, // 154: catalog.v1.ErasureSurvey.tables:type_name -> catalog.v1.ErasedTable
+	121, // 155: catalog.v1.ErasureSurvey.files:type_name -> catalog.v1.ErasedFile
+	117, // 156: catalog.v1.ListErasuresResponse.erasures:type_name -> catalog.v1.Erasure
+	17,  // 157: catalog.v1.ApplyResponse.table:type_name -> catalog.v1.Table
+	30,  // 158: catalog.v1.ApplyResponse.user:type_name -> catalog.v1.User
+	34,  // 159: catalog.v1.ApplyResponse.job:type_name -> catalog.v1.Job
+	85,  // 160: catalog.v1.ApplyResponse.storage:type_name -> catalog.v1.Storage
+	66,  // 161: catalog.v1.ApplyResponse.user_keys:type_name -> catalog.v1.UserKey
+	23,  // 162: catalog.v1.ApplyResponse.topic:type_name -> catalog.v1.Topic
+	27,  // 163: catalog.v1.ApplyResponse.view:type_name -> catalog.v1.View
+	130, // 164: catalog.v1.WatchResponse.snapshot:type_name -> catalog.v1.Snapshot
+	29,  // 165: catalog.v1.WatchResponse.namespace_created:type_name -> catalog.v1.Namespace
+	17,  // 166: catalog.v1.WatchResponse.table_changed:type_name -> catalog.v1.Table
+	73,  // 167: catalog.v1.WatchResponse.node_changed:type_name -> catalog.v1.Node
+	75,  // 168: catalog.v1.WatchResponse.placement_changed:type_name -> catalog.v1.Placement
+	129, // 169: catalog.v1.WatchResponse.alive:type_name -> catalog.v1.Alive
+	85,  // 170: catalog.v1.WatchResponse.storage_changed:type_name -> catalog.v1.Storage
+	23,  // 171: catalog.v1.WatchResponse.topic_changed:type_name -> catalog.v1.Topic
+	27,  // 172: catalog.v1.WatchResponse.view_changed:type_name -> catalog.v1.View
+	29,  // 173: catalog.v1.Snapshot.namespaces:type_name -> catalog.v1.Namespace
+	17,  // 174: catalog.v1.Snapshot.tables:type_name -> catalog.v1.Table
+	73,  // 175: catalog.v1.Snapshot.nodes:type_name -> catalog.v1.Node
+	75,  // 176: catalog.v1.Snapshot.placements:type_name -> catalog.v1.Placement
+	85,  // 177: catalog.v1.Snapshot.storages:type_name -> catalog.v1.Storage
+	23,  // 178: catalog.v1.Snapshot.topics:type_name -> catalog.v1.Topic
+	27,  // 179: catalog.v1.Snapshot.views:type_name -> catalog.v1.View
+	30,  // 180: catalog.v1.GetUserResponse.user:type_name -> catalog.v1.User
+	30,  // 181: catalog.v1.ListUsersResponse.users:type_name -> catalog.v1.User
+	34,  // 182: catalog.v1.ListJobsResponse.jobs:type_name -> catalog.v1.Job
+	17,  // 183: catalog.v1.ListTableVersionsResponse.tables:type_name -> catalog.v1.Table
+	66,  // 184: catalog.v1.ListUserKeysResponse.keys:type_name -> catalog.v1.UserKey
+	58,  // 185: catalog.v1.ListBackupsResponse.backups:type_name -> catalog.v1.Backup
+	36,  // 186: catalog.v1.CatalogService.Apply:input_type -> catalog.v1.ApplyRequest
+	127, // 187: catalog.v1.CatalogService.Watch:input_type -> catalog.v1.WatchRequest
+	131, // 188: catalog.v1.CatalogService.GetUser:input_type -> catalog.v1.GetUserRequest
+	133, // 189: catalog.v1.CatalogService.ListUsers:input_type -> catalog.v1.ListUsersRequest
+	135, // 190: catalog.v1.CatalogService.ListJobs:input_type -> catalog.v1.ListJobsRequest
+	137, // 191: catalog.v1.CatalogService.ListTableVersions:input_type -> catalog.v1.ListTableVersionsRequest
+	124, // 192: catalog.v1.CatalogService.ListErasures:input_type -> catalog.v1.ListErasuresRequest
+	89,  // 193: catalog.v1.CatalogService.CheckStorage:input_type -> catalog.v1.CheckStorageRequest
+	139, // 194: catalog.v1.CatalogService.ListUserKeys:input_type -> catalog.v1.ListUserKeysRequest
+	141, // 195: catalog.v1.CatalogService.ListBackups:input_type -> catalog.v1.ListBackupsRequest
+	52,  // 196: catalog.v1.CatalogService.Preview:input_type -> catalog.v1.PreviewRequest
+	49,  // 197: catalog.v1.CatalogService.ListAudit:input_type -> catalog.v1.ListAuditRequest
+	103, // 198: catalog.v1.CatalogService.GetGatewaySecret:input_type -> catalog.v1.GetGatewaySecretRequest
+	126, // 199: catalog.v1.CatalogService.Apply:output_type -> catalog.v1.ApplyResponse
+	128, // 200: catalog.v1.CatalogService.Watch:output_type -> catalog.v1.WatchResponse
+	132, // 201: catalog.v1.CatalogService.GetUser:output_type -> catalog.v1.GetUserResponse
+	134, // 202: catalog.v1.CatalogService.ListUsers:output_type -> catalog.v1.ListUsersResponse
+	136, // 203: catalog.v1.CatalogService.ListJobs:output_type -> catalog.v1.ListJobsResponse
+	138, // 204: catalog.v1.CatalogService.ListTableVersions:output_type -> catalog.v1.ListTableVersionsResponse
+	125, // 205: catalog.v1.CatalogService.ListErasures:output_type -> catalog.v1.ListErasuresResponse
+	90,  // 206: catalog.v1.CatalogService.CheckStorage:output_type -> catalog.v1.CheckStorageResponse
+	140, // 207: catalog.v1.CatalogService.ListUserKeys:output_type -> catalog.v1.ListUserKeysResponse
+	142, // 208: catalog.v1.CatalogService.ListBackups:output_type -> catalog.v1.ListBackupsResponse
+	53,  // 209: catalog.v1.CatalogService.Preview:output_type -> catalog.v1.PreviewResponse
+	50,  // 210: catalog.v1.CatalogService.ListAudit:output_type -> catalog.v1.ListAuditResponse
+	104, // 211: catalog.v1.CatalogService.GetGatewaySecret:output_type -> catalog.v1.GetGatewaySecretResponse
+	199, // [199:212] is the sub-list for method output_type
+	186, // [186:199] is the sub-list for method input_type
+	186, // [186:186] is the sub-list for extension type_name
+	186, // [186:186] is the sub-list for extension extendee
+	0,   // [0:186] is the sub-list for field type_name
 }
 
 func init() { file_catalog_v1_catalog_proto_init() }

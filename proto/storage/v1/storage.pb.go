@@ -401,6 +401,103 @@ func (ChangeKind) EnumDescriptor() ([]byte, []int) {
 	return file_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
+type BackfillRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	TableId uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	// The catalog version in which the table has the column, or a later one.
+	CatalogVersion uint64 `protobuf:"varint,3,opt,name=catalog_version,json=catalogVersion,proto3" json:"catalog_version,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *BackfillRequest) Reset() {
+	*x = BackfillRequest{}
+	mi := &file_storage_v1_storage_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackfillRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackfillRequest) ProtoMessage() {}
+
+func (x *BackfillRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackfillRequest.ProtoReflect.Descriptor instead.
+func (*BackfillRequest) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *BackfillRequest) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *BackfillRequest) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *BackfillRequest) GetCatalogVersion() uint64 {
+	if x != nil {
+		return x.CatalogVersion
+	}
+	return 0
+}
+
+type BackfillResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackfillResponse) Reset() {
+	*x = BackfillResponse{}
+	mi := &file_storage_v1_storage_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackfillResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackfillResponse) ProtoMessage() {}
+
+func (x *BackfillResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_storage_v1_storage_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackfillResponse.ProtoReflect.Descriptor instead.
+func (*BackfillResponse) Descriptor() ([]byte, []int) {
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{1}
+}
+
 type BuildIndexRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Shard   uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -414,7 +511,7 @@ type BuildIndexRequest struct {
 
 func (x *BuildIndexRequest) Reset() {
 	*x = BuildIndexRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[0]
+	mi := &file_storage_v1_storage_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +523,7 @@ func (x *BuildIndexRequest) String() string {
 func (*BuildIndexRequest) ProtoMessage() {}
 
 func (x *BuildIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[0]
+	mi := &file_storage_v1_storage_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +536,7 @@ func (x *BuildIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildIndexRequest.ProtoReflect.Descriptor instead.
 func (*BuildIndexRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{0}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *BuildIndexRequest) GetShard() uint32 {
@@ -480,7 +577,7 @@ type BuildIndexResponse struct {
 
 func (x *BuildIndexResponse) Reset() {
 	*x = BuildIndexResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[1]
+	mi := &file_storage_v1_storage_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +589,7 @@ func (x *BuildIndexResponse) String() string {
 func (*BuildIndexResponse) ProtoMessage() {}
 
 func (x *BuildIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[1]
+	mi := &file_storage_v1_storage_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +602,7 @@ func (x *BuildIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuildIndexResponse.ProtoReflect.Descriptor instead.
 func (*BuildIndexResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{1}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BuildIndexResponse) GetRows() uint64 {
@@ -535,7 +632,7 @@ type ReachRequest struct {
 
 func (x *ReachRequest) Reset() {
 	*x = ReachRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[2]
+	mi := &file_storage_v1_storage_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +644,7 @@ func (x *ReachRequest) String() string {
 func (*ReachRequest) ProtoMessage() {}
 
 func (x *ReachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[2]
+	mi := &file_storage_v1_storage_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +657,7 @@ func (x *ReachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachRequest.ProtoReflect.Descriptor instead.
 func (*ReachRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{2}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReachRequest) GetShard() uint32 {
@@ -593,7 +690,7 @@ type ReachResponse struct {
 
 func (x *ReachResponse) Reset() {
 	*x = ReachResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_storage_v1_storage_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +702,7 @@ func (x *ReachResponse) String() string {
 func (*ReachResponse) ProtoMessage() {}
 
 func (x *ReachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[3]
+	mi := &file_storage_v1_storage_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +715,7 @@ func (x *ReachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachResponse.ProtoReflect.Descriptor instead.
 func (*ReachResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{3}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReachResponse) GetPosition() uint64 {
@@ -648,7 +745,7 @@ type CheckRestoreUserRequest struct {
 
 func (x *CheckRestoreUserRequest) Reset() {
 	*x = CheckRestoreUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_storage_v1_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +757,7 @@ func (x *CheckRestoreUserRequest) String() string {
 func (*CheckRestoreUserRequest) ProtoMessage() {}
 
 func (x *CheckRestoreUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_storage_v1_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +770,7 @@ func (x *CheckRestoreUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRestoreUserRequest.ProtoReflect.Descriptor instead.
 func (*CheckRestoreUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CheckRestoreUserRequest) GetShard() uint32 {
@@ -735,7 +832,7 @@ type CheckRestoreUserResponse struct {
 
 func (x *CheckRestoreUserResponse) Reset() {
 	*x = CheckRestoreUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +844,7 @@ func (x *CheckRestoreUserResponse) String() string {
 func (*CheckRestoreUserResponse) ProtoMessage() {}
 
 func (x *CheckRestoreUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +857,7 @@ func (x *CheckRestoreUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckRestoreUserResponse.ProtoReflect.Descriptor instead.
 func (*CheckRestoreUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckRestoreUserResponse) GetPosition() uint64 {
@@ -787,7 +884,7 @@ type RestoreUserRequest struct {
 
 func (x *RestoreUserRequest) Reset() {
 	*x = RestoreUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +896,7 @@ func (x *RestoreUserRequest) String() string {
 func (*RestoreUserRequest) ProtoMessage() {}
 
 func (x *RestoreUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +909,7 @@ func (x *RestoreUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreUserRequest.ProtoReflect.Descriptor instead.
 func (*RestoreUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RestoreUserRequest) GetShard() uint32 {
@@ -873,7 +970,7 @@ type RestoreUserResponse struct {
 
 func (x *RestoreUserResponse) Reset() {
 	*x = RestoreUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_storage_v1_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +982,7 @@ func (x *RestoreUserResponse) String() string {
 func (*RestoreUserResponse) ProtoMessage() {}
 
 func (x *RestoreUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_storage_v1_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +995,7 @@ func (x *RestoreUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreUserResponse.ProtoReflect.Descriptor instead.
 func (*RestoreUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{7}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RestoreUserResponse) GetRows() *RestoredRows {
@@ -925,7 +1022,7 @@ type RestoredRows struct {
 
 func (x *RestoredRows) Reset() {
 	*x = RestoredRows{}
-	mi := &file_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_storage_v1_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1034,7 @@ func (x *RestoredRows) String() string {
 func (*RestoredRows) ProtoMessage() {}
 
 func (x *RestoredRows) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_storage_v1_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1047,7 @@ func (x *RestoredRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredRows.ProtoReflect.Descriptor instead.
 func (*RestoredRows) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{8}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RestoredRows) GetRestored() uint64 {
@@ -1003,7 +1100,7 @@ type RestoreRowsRequest struct {
 
 func (x *RestoreRowsRequest) Reset() {
 	*x = RestoreRowsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_storage_v1_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1112,7 @@ func (x *RestoreRowsRequest) String() string {
 func (*RestoreRowsRequest) ProtoMessage() {}
 
 func (x *RestoreRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_storage_v1_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1125,7 @@ func (x *RestoreRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRowsRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRowsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{9}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RestoreRowsRequest) GetShard() uint32 {
@@ -1082,7 +1179,7 @@ type RestoreRowsResponse struct {
 
 func (x *RestoreRowsResponse) Reset() {
 	*x = RestoreRowsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_storage_v1_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1191,7 @@ func (x *RestoreRowsResponse) String() string {
 func (*RestoreRowsResponse) ProtoMessage() {}
 
 func (x *RestoreRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_storage_v1_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1204,7 @@ func (x *RestoreRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRowsResponse.ProtoReflect.Descriptor instead.
 func (*RestoreRowsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{10}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RestoreRowsResponse) GetRows() *RestoredRows {
@@ -1128,7 +1225,7 @@ type MoveSegmentsRequest struct {
 
 func (x *MoveSegmentsRequest) Reset() {
 	*x = MoveSegmentsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_storage_v1_storage_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1140,7 +1237,7 @@ func (x *MoveSegmentsRequest) String() string {
 func (*MoveSegmentsRequest) ProtoMessage() {}
 
 func (x *MoveSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_storage_v1_storage_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1153,7 +1250,7 @@ func (x *MoveSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*MoveSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MoveSegmentsRequest) GetShard() uint32 {
@@ -1191,7 +1288,7 @@ type MoveSegmentsResponse struct {
 
 func (x *MoveSegmentsResponse) Reset() {
 	*x = MoveSegmentsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_storage_v1_storage_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1300,7 @@ func (x *MoveSegmentsResponse) String() string {
 func (*MoveSegmentsResponse) ProtoMessage() {}
 
 func (x *MoveSegmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[12]
+	mi := &file_storage_v1_storage_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1313,7 @@ func (x *MoveSegmentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveSegmentsResponse.ProtoReflect.Descriptor instead.
 func (*MoveSegmentsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{12}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MoveSegmentsResponse) GetSegments() uint64 {
@@ -1264,7 +1361,7 @@ type CountStorageRequest struct {
 
 func (x *CountStorageRequest) Reset() {
 	*x = CountStorageRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_storage_v1_storage_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1373,7 @@ func (x *CountStorageRequest) String() string {
 func (*CountStorageRequest) ProtoMessage() {}
 
 func (x *CountStorageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[13]
+	mi := &file_storage_v1_storage_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1386,7 @@ func (x *CountStorageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStorageRequest.ProtoReflect.Descriptor instead.
 func (*CountStorageRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{13}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CountStorageRequest) GetShard() uint32 {
@@ -1315,7 +1412,7 @@ type CountStorageResponse struct {
 
 func (x *CountStorageResponse) Reset() {
 	*x = CountStorageResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[14]
+	mi := &file_storage_v1_storage_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1424,7 @@ func (x *CountStorageResponse) String() string {
 func (*CountStorageResponse) ProtoMessage() {}
 
 func (x *CountStorageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[14]
+	mi := &file_storage_v1_storage_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1437,7 @@ func (x *CountStorageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountStorageResponse.ProtoReflect.Descriptor instead.
 func (*CountStorageResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{14}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CountStorageResponse) GetSegments() uint64 {
@@ -1364,7 +1461,7 @@ type ReadProbeRequest struct {
 
 func (x *ReadProbeRequest) Reset() {
 	*x = ReadProbeRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[15]
+	mi := &file_storage_v1_storage_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1473,7 @@ func (x *ReadProbeRequest) String() string {
 func (*ReadProbeRequest) ProtoMessage() {}
 
 func (x *ReadProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[15]
+	mi := &file_storage_v1_storage_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1486,7 @@ func (x *ReadProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadProbeRequest.ProtoReflect.Descriptor instead.
 func (*ReadProbeRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{15}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadProbeRequest) GetStorage() *v1.Storage {
@@ -1428,7 +1525,7 @@ type ReadProbeResponse struct {
 
 func (x *ReadProbeResponse) Reset() {
 	*x = ReadProbeResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[16]
+	mi := &file_storage_v1_storage_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1537,7 @@ func (x *ReadProbeResponse) String() string {
 func (*ReadProbeResponse) ProtoMessage() {}
 
 func (x *ReadProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[16]
+	mi := &file_storage_v1_storage_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1550,7 @@ func (x *ReadProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadProbeResponse.ProtoReflect.Descriptor instead.
 func (*ReadProbeResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{16}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{18}
 }
 
 type WriteRequest struct {
@@ -1483,7 +1580,7 @@ type WriteRequest struct {
 
 func (x *WriteRequest) Reset() {
 	*x = WriteRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[17]
+	mi := &file_storage_v1_storage_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1592,7 @@ func (x *WriteRequest) String() string {
 func (*WriteRequest) ProtoMessage() {}
 
 func (x *WriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[17]
+	mi := &file_storage_v1_storage_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1605,7 @@ func (x *WriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteRequest.ProtoReflect.Descriptor instead.
 func (*WriteRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{17}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WriteRequest) GetIdentity() *v1.Identity {
@@ -1598,7 +1695,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_storage_v1_storage_proto_msgTypes[18]
+	mi := &file_storage_v1_storage_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1707,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[18]
+	mi := &file_storage_v1_storage_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1720,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{18}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Lease) GetColumnId() uint32 {
@@ -1667,7 +1764,7 @@ type LeaseWriter struct {
 
 func (x *LeaseWriter) Reset() {
 	*x = LeaseWriter{}
-	mi := &file_storage_v1_storage_proto_msgTypes[19]
+	mi := &file_storage_v1_storage_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1679,7 +1776,7 @@ func (x *LeaseWriter) String() string {
 func (*LeaseWriter) ProtoMessage() {}
 
 func (x *LeaseWriter) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[19]
+	mi := &file_storage_v1_storage_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1692,7 +1789,7 @@ func (x *LeaseWriter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseWriter.ProtoReflect.Descriptor instead.
 func (*LeaseWriter) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{19}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LeaseWriter) GetTextColumn() string {
@@ -1721,15 +1818,17 @@ type TableWrite struct {
 	// For UPDATE and DELETE, one a row: the version read. Another one is answered with Conflict.
 	ExpectedSeqs []uint64 `protobuf:"fixed64,6,rep,packed,name=expected_seqs,json=expectedSeqs,proto3" json:"expected_seqs,omitempty"`
 	// As in ScanRequest; checks are what the policies demand of each new row.
-	Policies      bool        `protobuf:"varint,7,opt,name=policies,proto3" json:"policies,omitempty"`
-	Checks        []*RowCheck `protobuf:"bytes,8,rep,name=checks,proto3" json:"checks,omitempty"`
+	Policies bool        `protobuf:"varint,7,opt,name=policies,proto3" json:"policies,omitempty"`
+	Checks   []*RowCheck `protobuf:"bytes,8,rep,name=checks,proto3" json:"checks,omitempty"`
+	// The rows are rewritten for a schema change: topics get no messages.
+	Unpublished   bool `protobuf:"varint,40,opt,name=unpublished,proto3" json:"unpublished,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TableWrite) Reset() {
 	*x = TableWrite{}
-	mi := &file_storage_v1_storage_proto_msgTypes[20]
+	mi := &file_storage_v1_storage_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1840,7 @@ func (x *TableWrite) String() string {
 func (*TableWrite) ProtoMessage() {}
 
 func (x *TableWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[20]
+	mi := &file_storage_v1_storage_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1853,7 @@ func (x *TableWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrite.ProtoReflect.Descriptor instead.
 func (*TableWrite) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{20}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TableWrite) GetTableId() uint32 {
@@ -1813,6 +1912,13 @@ func (x *TableWrite) GetChecks() []*RowCheck {
 	return nil
 }
 
+func (x *TableWrite) GetUnpublished() bool {
+	if x != nil {
+		return x.Unpublished
+	}
+	return false
+}
+
 // RowCheck is a condition that a row must meet to be stored.
 type RowCheck struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -1825,7 +1931,7 @@ type RowCheck struct {
 
 func (x *RowCheck) Reset() {
 	*x = RowCheck{}
-	mi := &file_storage_v1_storage_proto_msgTypes[21]
+	mi := &file_storage_v1_storage_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1943,7 @@ func (x *RowCheck) String() string {
 func (*RowCheck) ProtoMessage() {}
 
 func (x *RowCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[21]
+	mi := &file_storage_v1_storage_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1956,7 @@ func (x *RowCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowCheck.ProtoReflect.Descriptor instead.
 func (*RowCheck) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{21}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RowCheck) GetCondition() *v11.Expr {
@@ -1880,7 +1986,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[22]
+	mi := &file_storage_v1_storage_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +1998,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[22]
+	mi := &file_storage_v1_storage_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2011,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{22}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WriteResponse) GetDurability() Durability {
@@ -1948,7 +2054,7 @@ type GetRowRequest struct {
 
 func (x *GetRowRequest) Reset() {
 	*x = GetRowRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2066,7 @@ func (x *GetRowRequest) String() string {
 func (*GetRowRequest) ProtoMessage() {}
 
 func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[23]
+	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2079,7 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
 func (*GetRowRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{23}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRowRequest) GetIdentity() *v1.Identity {
@@ -2036,7 +2142,7 @@ type GetRowResponse struct {
 
 func (x *GetRowResponse) Reset() {
 	*x = GetRowResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2154,7 @@ func (x *GetRowResponse) String() string {
 func (*GetRowResponse) ProtoMessage() {}
 
 func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[24]
+	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2167,7 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
 func (*GetRowResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{24}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetRowResponse) GetRow() []byte {
@@ -2087,7 +2193,7 @@ type CheckCommitRequest struct {
 
 func (x *CheckCommitRequest) Reset() {
 	*x = CheckCommitRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_storage_v1_storage_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2205,7 @@ func (x *CheckCommitRequest) String() string {
 func (*CheckCommitRequest) ProtoMessage() {}
 
 func (x *CheckCommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[25]
+	mi := &file_storage_v1_storage_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2218,7 @@ func (x *CheckCommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommitRequest.ProtoReflect.Descriptor instead.
 func (*CheckCommitRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{25}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CheckCommitRequest) GetCommit() *CommitRequest {
@@ -2130,7 +2236,7 @@ type CheckCommitResponse struct {
 
 func (x *CheckCommitResponse) Reset() {
 	*x = CheckCommitResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_storage_v1_storage_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2248,7 @@ func (x *CheckCommitResponse) String() string {
 func (*CheckCommitResponse) ProtoMessage() {}
 
 func (x *CheckCommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[26]
+	mi := &file_storage_v1_storage_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2261,7 @@ func (x *CheckCommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCommitResponse.ProtoReflect.Descriptor instead.
 func (*CheckCommitResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{26}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{28}
 }
 
 type CommitRequest struct {
@@ -2173,7 +2279,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_storage_v1_storage_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2185,7 +2291,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[27]
+	mi := &file_storage_v1_storage_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2198,7 +2304,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{27}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CommitRequest) GetWrite() *WriteRequest {
@@ -2233,7 +2339,7 @@ type TableRead struct {
 
 func (x *TableRead) Reset() {
 	*x = TableRead{}
-	mi := &file_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_storage_v1_storage_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2245,7 +2351,7 @@ func (x *TableRead) String() string {
 func (*TableRead) ProtoMessage() {}
 
 func (x *TableRead) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[28]
+	mi := &file_storage_v1_storage_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2258,7 +2364,7 @@ func (x *TableRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
 func (*TableRead) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{28}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TableRead) GetTableId() uint32 {
@@ -2286,7 +2392,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_storage_v1_storage_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2404,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[29]
+	mi := &file_storage_v1_storage_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2417,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{29}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommitResponse) GetWrite() *WriteResponse {
@@ -2341,7 +2447,7 @@ type TableWriteResult struct {
 
 func (x *TableWriteResult) Reset() {
 	*x = TableWriteResult{}
-	mi := &file_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_storage_v1_storage_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2459,7 @@ func (x *TableWriteResult) String() string {
 func (*TableWriteResult) ProtoMessage() {}
 
 func (x *TableWriteResult) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[30]
+	mi := &file_storage_v1_storage_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2472,7 @@ func (x *TableWriteResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWriteResult.ProtoReflect.Descriptor instead.
 func (*TableWriteResult) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{30}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TableWriteResult) GetRowsAffected() uint64 {
@@ -2399,7 +2505,7 @@ type WriteStreamRequest struct {
 
 func (x *WriteStreamRequest) Reset() {
 	*x = WriteStreamRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2517,7 @@ func (x *WriteStreamRequest) String() string {
 func (*WriteStreamRequest) ProtoMessage() {}
 
 func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[31]
+	mi := &file_storage_v1_storage_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2530,7 @@ func (x *WriteStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamRequest.ProtoReflect.Descriptor instead.
 func (*WriteStreamRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{31}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WriteStreamRequest) GetRequest() *WriteRequest {
@@ -2445,7 +2551,7 @@ type WriteStreamResponse struct {
 
 func (x *WriteStreamResponse) Reset() {
 	*x = WriteStreamResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2563,7 @@ func (x *WriteStreamResponse) String() string {
 func (*WriteStreamResponse) ProtoMessage() {}
 
 func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[32]
+	mi := &file_storage_v1_storage_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2576,7 @@ func (x *WriteStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteStreamResponse.ProtoReflect.Descriptor instead.
 func (*WriteStreamResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{32}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WriteStreamResponse) GetResponse() *WriteResponse {
@@ -2500,7 +2606,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2618,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[33]
+	mi := &file_storage_v1_storage_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2631,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{33}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Error) GetCode() string {
@@ -2595,7 +2701,7 @@ type ScanRequest struct {
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2713,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[34]
+	mi := &file_storage_v1_storage_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2726,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{34}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ScanRequest) GetIdentity() *v1.Identity {
@@ -2789,7 +2895,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2907,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[35]
+	mi := &file_storage_v1_storage_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2920,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{35}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PlanRequest) GetIdentity() *v1.Identity {
@@ -2924,7 +3030,7 @@ type PlanTable struct {
 
 func (x *PlanTable) Reset() {
 	*x = PlanTable{}
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2936,7 +3042,7 @@ func (x *PlanTable) String() string {
 func (*PlanTable) ProtoMessage() {}
 
 func (x *PlanTable) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[36]
+	mi := &file_storage_v1_storage_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2949,7 +3055,7 @@ func (x *PlanTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanTable.ProtoReflect.Descriptor instead.
 func (*PlanTable) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{36}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PlanTable) GetShard() uint32 {
@@ -2989,7 +3095,7 @@ type RunPlanRequest struct {
 
 func (x *RunPlanRequest) Reset() {
 	*x = RunPlanRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3001,7 +3107,7 @@ func (x *RunPlanRequest) String() string {
 func (*RunPlanRequest) ProtoMessage() {}
 
 func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[37]
+	mi := &file_storage_v1_storage_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3014,7 +3120,7 @@ func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlanRequest.ProtoReflect.Descriptor instead.
 func (*RunPlanRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{37}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RunPlanRequest) GetPlan() *PlanRequest {
@@ -3033,7 +3139,7 @@ type RunPlanResponse struct {
 
 func (x *RunPlanResponse) Reset() {
 	*x = RunPlanResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3151,7 @@ func (x *RunPlanResponse) String() string {
 func (*RunPlanResponse) ProtoMessage() {}
 
 func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[38]
+	mi := &file_storage_v1_storage_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3164,7 @@ func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlanResponse.ProtoReflect.Descriptor instead.
 func (*RunPlanResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{38}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RunPlanResponse) GetResult() *ReadResponse {
@@ -3078,7 +3184,7 @@ type ReadRequest struct {
 
 func (x *ReadRequest) Reset() {
 	*x = ReadRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3196,7 @@ func (x *ReadRequest) String() string {
 func (*ReadRequest) ProtoMessage() {}
 
 func (x *ReadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[39]
+	mi := &file_storage_v1_storage_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3209,7 @@ func (x *ReadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadRequest.ProtoReflect.Descriptor instead.
 func (*ReadRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{39}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReadRequest) GetScan() *ScanRequest {
@@ -3133,7 +3239,7 @@ type ReadResponse struct {
 
 func (x *ReadResponse) Reset() {
 	*x = ReadResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3251,7 @@ func (x *ReadResponse) String() string {
 func (*ReadResponse) ProtoMessage() {}
 
 func (x *ReadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[40]
+	mi := &file_storage_v1_storage_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3264,7 @@ func (x *ReadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadResponse.ProtoReflect.Descriptor instead.
 func (*ReadResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{40}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReadResponse) GetRows() []byte {
@@ -3196,7 +3302,7 @@ type RowForm struct {
 
 func (x *RowForm) Reset() {
 	*x = RowForm{}
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3208,7 +3314,7 @@ func (x *RowForm) String() string {
 func (*RowForm) ProtoMessage() {}
 
 func (x *RowForm) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[41]
+	mi := &file_storage_v1_storage_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3327,7 @@ func (x *RowForm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowForm.ProtoReflect.Descriptor instead.
 func (*RowForm) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{41}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RowForm) GetFormat() RowFormat {
@@ -3258,7 +3364,7 @@ type ScanHeader struct {
 
 func (x *ScanHeader) Reset() {
 	*x = ScanHeader{}
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3376,7 @@ func (x *ScanHeader) String() string {
 func (*ScanHeader) ProtoMessage() {}
 
 func (x *ScanHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[42]
+	mi := &file_storage_v1_storage_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3389,7 @@ func (x *ScanHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanHeader.ProtoReflect.Descriptor instead.
 func (*ScanHeader) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{42}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ScanHeader) GetPosition() uint64 {
@@ -3320,7 +3426,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3438,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[43]
+	mi := &file_storage_v1_storage_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3451,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{43}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -3408,7 +3514,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3526,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[44]
+	mi := &file_storage_v1_storage_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3539,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{44}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Growth) GetColumnId() uint32 {
@@ -3463,7 +3569,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3475,7 +3581,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[45]
+	mi := &file_storage_v1_storage_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3488,7 +3594,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{45}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WatchRequest) GetRequest() isWatchRequest_Request {
@@ -3559,7 +3665,7 @@ type WatchAdd struct {
 
 func (x *WatchAdd) Reset() {
 	*x = WatchAdd{}
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3677,7 @@ func (x *WatchAdd) String() string {
 func (*WatchAdd) ProtoMessage() {}
 
 func (x *WatchAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[46]
+	mi := &file_storage_v1_storage_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3690,7 @@ func (x *WatchAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAdd.ProtoReflect.Descriptor instead.
 func (*WatchAdd) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{46}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchAdd) GetWatchId() uint64 {
@@ -3680,7 +3786,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3692,7 +3798,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[47]
+	mi := &file_storage_v1_storage_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3705,7 +3811,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{47}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *WatchResponse) GetEvent() isWatchResponse_Event {
@@ -3808,7 +3914,7 @@ type Flushed struct {
 
 func (x *Flushed) Reset() {
 	*x = Flushed{}
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +3926,7 @@ func (x *Flushed) String() string {
 func (*Flushed) ProtoMessage() {}
 
 func (x *Flushed) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[48]
+	mi := &file_storage_v1_storage_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +3939,7 @@ func (x *Flushed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flushed.ProtoReflect.Descriptor instead.
 func (*Flushed) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{48}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Flushed) GetWatchId() uint64 {
@@ -3861,7 +3967,7 @@ type WatchStarted struct {
 
 func (x *WatchStarted) Reset() {
 	*x = WatchStarted{}
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3873,7 +3979,7 @@ func (x *WatchStarted) String() string {
 func (*WatchStarted) ProtoMessage() {}
 
 func (x *WatchStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[49]
+	mi := &file_storage_v1_storage_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3886,7 +3992,7 @@ func (x *WatchStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStarted.ProtoReflect.Descriptor instead.
 func (*WatchStarted) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{49}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WatchStarted) GetWatchId() uint64 {
@@ -3913,7 +4019,7 @@ type ChangeBatch struct {
 
 func (x *ChangeBatch) Reset() {
 	*x = ChangeBatch{}
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3925,7 +4031,7 @@ func (x *ChangeBatch) String() string {
 func (*ChangeBatch) ProtoMessage() {}
 
 func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[50]
+	mi := &file_storage_v1_storage_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3938,7 +4044,7 @@ func (x *ChangeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBatch.ProtoReflect.Descriptor instead.
 func (*ChangeBatch) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{50}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangeBatch) GetWatchId() uint64 {
@@ -3970,7 +4076,7 @@ type WatchEnded struct {
 
 func (x *WatchEnded) Reset() {
 	*x = WatchEnded{}
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3982,7 +4088,7 @@ func (x *WatchEnded) String() string {
 func (*WatchEnded) ProtoMessage() {}
 
 func (x *WatchEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[51]
+	mi := &file_storage_v1_storage_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3995,7 +4101,7 @@ func (x *WatchEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEnded.ProtoReflect.Descriptor instead.
 func (*WatchEnded) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{51}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchEnded) GetWatchId() uint64 {
@@ -4037,7 +4143,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4049,7 +4155,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[52]
+	mi := &file_storage_v1_storage_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4062,7 +4168,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{52}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Progress) GetShard() uint32 {
@@ -4091,7 +4197,7 @@ type TableStatsRequest struct {
 
 func (x *TableStatsRequest) Reset() {
 	*x = TableStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4103,7 +4209,7 @@ func (x *TableStatsRequest) String() string {
 func (*TableStatsRequest) ProtoMessage() {}
 
 func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[53]
+	mi := &file_storage_v1_storage_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4116,7 +4222,7 @@ func (x *TableStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsRequest.ProtoReflect.Descriptor instead.
 func (*TableStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{53}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TableStatsRequest) GetTableId() uint32 {
@@ -4152,7 +4258,7 @@ type TableStatsResponse struct {
 
 func (x *TableStatsResponse) Reset() {
 	*x = TableStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4270,7 @@ func (x *TableStatsResponse) String() string {
 func (*TableStatsResponse) ProtoMessage() {}
 
 func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[54]
+	mi := &file_storage_v1_storage_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4283,7 @@ func (x *TableStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableStatsResponse.ProtoReflect.Descriptor instead.
 func (*TableStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{54}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TableStatsResponse) GetHotBytesEstimate() uint64 {
@@ -4237,7 +4343,7 @@ type NodeStatsRequest struct {
 
 func (x *NodeStatsRequest) Reset() {
 	*x = NodeStatsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4355,7 @@ func (x *NodeStatsRequest) String() string {
 func (*NodeStatsRequest) ProtoMessage() {}
 
 func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[55]
+	mi := &file_storage_v1_storage_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4368,7 @@ func (x *NodeStatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsRequest.ProtoReflect.Descriptor instead.
 func (*NodeStatsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{55}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
 }
 
 type NodeStatsResponse struct {
@@ -4275,7 +4381,7 @@ type NodeStatsResponse struct {
 
 func (x *NodeStatsResponse) Reset() {
 	*x = NodeStatsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4393,7 @@ func (x *NodeStatsResponse) String() string {
 func (*NodeStatsResponse) ProtoMessage() {}
 
 func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[56]
+	mi := &file_storage_v1_storage_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4406,7 @@ func (x *NodeStatsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatsResponse.ProtoReflect.Descriptor instead.
 func (*NodeStatsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{56}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *NodeStatsResponse) GetMetrics() map[string]string {
@@ -4324,7 +4430,7 @@ type PurgeRequest struct {
 
 func (x *PurgeRequest) Reset() {
 	*x = PurgeRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4442,7 @@ func (x *PurgeRequest) String() string {
 func (*PurgeRequest) ProtoMessage() {}
 
 func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[57]
+	mi := &file_storage_v1_storage_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4455,7 @@ func (x *PurgeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{57}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PurgeRequest) GetShard() uint32 {
@@ -4388,7 +4494,7 @@ type PurgeResponse struct {
 
 func (x *PurgeResponse) Reset() {
 	*x = PurgeResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4506,7 @@ func (x *PurgeResponse) String() string {
 func (*PurgeResponse) ProtoMessage() {}
 
 func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[58]
+	mi := &file_storage_v1_storage_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4519,7 @@ func (x *PurgeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{58}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
 }
 
 type FlushRequest struct {
@@ -4430,7 +4536,7 @@ type FlushRequest struct {
 
 func (x *FlushRequest) Reset() {
 	*x = FlushRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4442,7 +4548,7 @@ func (x *FlushRequest) String() string {
 func (*FlushRequest) ProtoMessage() {}
 
 func (x *FlushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[59]
+	mi := &file_storage_v1_storage_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4455,7 +4561,7 @@ func (x *FlushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushRequest.ProtoReflect.Descriptor instead.
 func (*FlushRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{59}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FlushRequest) GetShard() uint32 {
@@ -4500,7 +4606,7 @@ type FlushResponse struct {
 
 func (x *FlushResponse) Reset() {
 	*x = FlushResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4512,7 +4618,7 @@ func (x *FlushResponse) String() string {
 func (*FlushResponse) ProtoMessage() {}
 
 func (x *FlushResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[60]
+	mi := &file_storage_v1_storage_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4525,7 +4631,7 @@ func (x *FlushResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushResponse.ProtoReflect.Descriptor instead.
 func (*FlushResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{60}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FlushResponse) GetRows() uint64 {
@@ -4570,7 +4676,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +4688,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[61]
+	mi := &file_storage_v1_storage_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +4701,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{61}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CompactRequest) GetShard() uint32 {
@@ -4644,7 +4750,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4656,7 +4762,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[62]
+	mi := &file_storage_v1_storage_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4669,7 +4775,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{62}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CompactResponse) GetSegmentsRemoved() uint64 {
@@ -4729,7 +4835,7 @@ type ListManifestsRequest struct {
 
 func (x *ListManifestsRequest) Reset() {
 	*x = ListManifestsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4741,7 +4847,7 @@ func (x *ListManifestsRequest) String() string {
 func (*ListManifestsRequest) ProtoMessage() {}
 
 func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[63]
+	mi := &file_storage_v1_storage_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4754,7 +4860,7 @@ func (x *ListManifestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsRequest.ProtoReflect.Descriptor instead.
 func (*ListManifestsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{63}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ListManifestsRequest) GetShard() uint32 {
@@ -4795,7 +4901,7 @@ type ListManifestsResponse struct {
 
 func (x *ListManifestsResponse) Reset() {
 	*x = ListManifestsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +4913,7 @@ func (x *ListManifestsResponse) String() string {
 func (*ListManifestsResponse) ProtoMessage() {}
 
 func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[64]
+	mi := &file_storage_v1_storage_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +4926,7 @@ func (x *ListManifestsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListManifestsResponse.ProtoReflect.Descriptor instead.
 func (*ListManifestsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{64}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListManifestsResponse) GetManifests() []*Manifest {
@@ -4857,7 +4963,7 @@ type Manifest struct {
 
 func (x *Manifest) Reset() {
 	*x = Manifest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +4975,7 @@ func (x *Manifest) String() string {
 func (*Manifest) ProtoMessage() {}
 
 func (x *Manifest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[65]
+	mi := &file_storage_v1_storage_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +4988,7 @@ func (x *Manifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Manifest.ProtoReflect.Descriptor instead.
 func (*Manifest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{65}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Manifest) GetTableId() uint32 {
@@ -4966,7 +5072,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5084,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[66]
+	mi := &file_storage_v1_storage_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4991,7 +5097,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{66}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Segment) GetPath() string {
@@ -5120,7 +5226,7 @@ type SegmentColumn struct {
 
 func (x *SegmentColumn) Reset() {
 	*x = SegmentColumn{}
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5132,7 +5238,7 @@ func (x *SegmentColumn) String() string {
 func (*SegmentColumn) ProtoMessage() {}
 
 func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[67]
+	mi := &file_storage_v1_storage_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5145,7 +5251,7 @@ func (x *SegmentColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SegmentColumn.ProtoReflect.Descriptor instead.
 func (*SegmentColumn) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{67}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SegmentColumn) GetColumnId() uint32 {
@@ -5187,7 +5293,7 @@ type FetchSegmentRequest struct {
 
 func (x *FetchSegmentRequest) Reset() {
 	*x = FetchSegmentRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5199,7 +5305,7 @@ func (x *FetchSegmentRequest) String() string {
 func (*FetchSegmentRequest) ProtoMessage() {}
 
 func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[68]
+	mi := &file_storage_v1_storage_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5212,7 +5318,7 @@ func (x *FetchSegmentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentRequest.ProtoReflect.Descriptor instead.
 func (*FetchSegmentRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{68}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FetchSegmentRequest) GetShard() uint32 {
@@ -5238,7 +5344,7 @@ type FetchSegmentResponse struct {
 
 func (x *FetchSegmentResponse) Reset() {
 	*x = FetchSegmentResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5356,7 @@ func (x *FetchSegmentResponse) String() string {
 func (*FetchSegmentResponse) ProtoMessage() {}
 
 func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[69]
+	mi := &file_storage_v1_storage_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5369,7 @@ func (x *FetchSegmentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSegmentResponse.ProtoReflect.Descriptor instead.
 func (*FetchSegmentResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{69}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FetchSegmentResponse) GetData() []byte {
@@ -5285,7 +5391,7 @@ type HoldSegmentsRequest struct {
 
 func (x *HoldSegmentsRequest) Reset() {
 	*x = HoldSegmentsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5403,7 @@ func (x *HoldSegmentsRequest) String() string {
 func (*HoldSegmentsRequest) ProtoMessage() {}
 
 func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[70]
+	mi := &file_storage_v1_storage_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5310,7 +5416,7 @@ func (x *HoldSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{70}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *HoldSegmentsRequest) GetShard() uint32 {
@@ -5342,7 +5448,7 @@ type HoldSegmentsResponse struct {
 
 func (x *HoldSegmentsResponse) Reset() {
 	*x = HoldSegmentsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5460,7 @@ func (x *HoldSegmentsResponse) String() string {
 func (*HoldSegmentsResponse) ProtoMessage() {}
 
 func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[71]
+	mi := &file_storage_v1_storage_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5473,7 @@ func (x *HoldSegmentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldSegmentsResponse.ProtoReflect.Descriptor instead.
 func (*HoldSegmentsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{71}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
 }
 
 type SurveyUserRequest struct {
@@ -5384,7 +5490,7 @@ type SurveyUserRequest struct {
 
 func (x *SurveyUserRequest) Reset() {
 	*x = SurveyUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5396,7 +5502,7 @@ func (x *SurveyUserRequest) String() string {
 func (*SurveyUserRequest) ProtoMessage() {}
 
 func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[72]
+	mi := &file_storage_v1_storage_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5409,7 +5515,7 @@ func (x *SurveyUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserRequest.ProtoReflect.Descriptor instead.
 func (*SurveyUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{72}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SurveyUserRequest) GetShard() uint32 {
@@ -5449,7 +5555,7 @@ type SurveyUserResponse struct {
 
 func (x *SurveyUserResponse) Reset() {
 	*x = SurveyUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5567,7 @@ func (x *SurveyUserResponse) String() string {
 func (*SurveyUserResponse) ProtoMessage() {}
 
 func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[73]
+	mi := &file_storage_v1_storage_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5580,7 @@ func (x *SurveyUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUserResponse.ProtoReflect.Descriptor instead.
 func (*SurveyUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{73}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SurveyUserResponse) GetSurvey() *v1.ErasureSurvey {
@@ -5496,7 +5602,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5508,7 +5614,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[74]
+	mi := &file_storage_v1_storage_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5521,7 +5627,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{74}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *EraseUserRequest) GetShard() uint32 {
@@ -5563,7 +5669,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5681,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[75]
+	mi := &file_storage_v1_storage_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5694,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{75}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *EraseUserResponse) GetIndex() uint64 {
@@ -5620,7 +5726,7 @@ type ScrubUserRequest struct {
 
 func (x *ScrubUserRequest) Reset() {
 	*x = ScrubUserRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5632,7 +5738,7 @@ func (x *ScrubUserRequest) String() string {
 func (*ScrubUserRequest) ProtoMessage() {}
 
 func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[76]
+	mi := &file_storage_v1_storage_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5645,7 +5751,7 @@ func (x *ScrubUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserRequest.ProtoReflect.Descriptor instead.
 func (*ScrubUserRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{76}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ScrubUserRequest) GetShard() uint32 {
@@ -5699,7 +5805,7 @@ type ScrubUserResponse struct {
 
 func (x *ScrubUserResponse) Reset() {
 	*x = ScrubUserResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5711,7 +5817,7 @@ func (x *ScrubUserResponse) String() string {
 func (*ScrubUserResponse) ProtoMessage() {}
 
 func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[77]
+	mi := &file_storage_v1_storage_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5724,7 +5830,7 @@ func (x *ScrubUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubUserResponse.ProtoReflect.Descriptor instead.
 func (*ScrubUserResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{77}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScrubUserResponse) GetFiles() uint64 {
@@ -5773,7 +5879,7 @@ type FreezeShardRequest struct {
 
 func (x *FreezeShardRequest) Reset() {
 	*x = FreezeShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5891,7 @@ func (x *FreezeShardRequest) String() string {
 func (*FreezeShardRequest) ProtoMessage() {}
 
 func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[78]
+	mi := &file_storage_v1_storage_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5904,7 @@ func (x *FreezeShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardRequest.ProtoReflect.Descriptor instead.
 func (*FreezeShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{78}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *FreezeShardRequest) GetShard() uint32 {
@@ -5825,7 +5931,7 @@ type FreezeShardResponse struct {
 
 func (x *FreezeShardResponse) Reset() {
 	*x = FreezeShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5837,7 +5943,7 @@ func (x *FreezeShardResponse) String() string {
 func (*FreezeShardResponse) ProtoMessage() {}
 
 func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[79]
+	mi := &file_storage_v1_storage_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5850,7 +5956,7 @@ func (x *FreezeShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeShardResponse.ProtoReflect.Descriptor instead.
 func (*FreezeShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{79}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *FreezeShardResponse) GetServerId() string {
@@ -5870,7 +5976,7 @@ type ViewShardRequest struct {
 
 func (x *ViewShardRequest) Reset() {
 	*x = ViewShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5882,7 +5988,7 @@ func (x *ViewShardRequest) String() string {
 func (*ViewShardRequest) ProtoMessage() {}
 
 func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[80]
+	mi := &file_storage_v1_storage_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5895,7 +6001,7 @@ func (x *ViewShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardRequest.ProtoReflect.Descriptor instead.
 func (*ViewShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{80}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ViewShardRequest) GetShard() uint32 {
@@ -5922,7 +6028,7 @@ type ViewShardResponse struct {
 
 func (x *ViewShardResponse) Reset() {
 	*x = ViewShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6040,7 @@ func (x *ViewShardResponse) String() string {
 func (*ViewShardResponse) ProtoMessage() {}
 
 func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[81]
+	mi := &file_storage_v1_storage_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6053,7 @@ func (x *ViewShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewShardResponse.ProtoReflect.Descriptor instead.
 func (*ViewShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{81}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ViewShardResponse) GetPosition() uint64 {
@@ -5967,7 +6073,7 @@ type ThawShardRequest struct {
 
 func (x *ThawShardRequest) Reset() {
 	*x = ThawShardRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5979,7 +6085,7 @@ func (x *ThawShardRequest) String() string {
 func (*ThawShardRequest) ProtoMessage() {}
 
 func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[82]
+	mi := &file_storage_v1_storage_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5992,7 +6098,7 @@ func (x *ThawShardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardRequest.ProtoReflect.Descriptor instead.
 func (*ThawShardRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{82}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ThawShardRequest) GetShard() uint32 {
@@ -6017,7 +6123,7 @@ type ThawShardResponse struct {
 
 func (x *ThawShardResponse) Reset() {
 	*x = ThawShardResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6029,7 +6135,7 @@ func (x *ThawShardResponse) String() string {
 func (*ThawShardResponse) ProtoMessage() {}
 
 func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[83]
+	mi := &file_storage_v1_storage_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6042,7 +6148,7 @@ func (x *ThawShardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ThawShardResponse.ProtoReflect.Descriptor instead.
 func (*ThawShardResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{83}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
 }
 
 type WriteBackupRequest struct {
@@ -6067,7 +6173,7 @@ type WriteBackupRequest struct {
 
 func (x *WriteBackupRequest) Reset() {
 	*x = WriteBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6185,7 @@ func (x *WriteBackupRequest) String() string {
 func (*WriteBackupRequest) ProtoMessage() {}
 
 func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[84]
+	mi := &file_storage_v1_storage_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6198,7 @@ func (x *WriteBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupRequest.ProtoReflect.Descriptor instead.
 func (*WriteBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{84}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *WriteBackupRequest) GetShard() uint32 {
@@ -6173,7 +6279,7 @@ type WriteBackupResponse struct {
 
 func (x *WriteBackupResponse) Reset() {
 	*x = WriteBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6185,7 +6291,7 @@ func (x *WriteBackupResponse) String() string {
 func (*WriteBackupResponse) ProtoMessage() {}
 
 func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[85]
+	mi := &file_storage_v1_storage_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6198,7 +6304,7 @@ func (x *WriteBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteBackupResponse.ProtoReflect.Descriptor instead.
 func (*WriteBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{85}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *WriteBackupResponse) GetFiles() uint64 {
@@ -6250,7 +6356,7 @@ type ImportRequest struct {
 
 func (x *ImportRequest) Reset() {
 	*x = ImportRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6262,7 +6368,7 @@ func (x *ImportRequest) String() string {
 func (*ImportRequest) ProtoMessage() {}
 
 func (x *ImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[86]
+	mi := &file_storage_v1_storage_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6275,7 +6381,7 @@ func (x *ImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRequest.ProtoReflect.Descriptor instead.
 func (*ImportRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{86}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ImportRequest) GetShard() uint32 {
@@ -6320,7 +6426,7 @@ type ImportRow struct {
 
 func (x *ImportRow) Reset() {
 	*x = ImportRow{}
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6332,7 +6438,7 @@ func (x *ImportRow) String() string {
 func (*ImportRow) ProtoMessage() {}
 
 func (x *ImportRow) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[87]
+	mi := &file_storage_v1_storage_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6345,7 +6451,7 @@ func (x *ImportRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportRow.ProtoReflect.Descriptor instead.
 func (*ImportRow) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{87}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ImportRow) GetKey() []byte {
@@ -6377,7 +6483,7 @@ type ImportResponse struct {
 
 func (x *ImportResponse) Reset() {
 	*x = ImportResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[88]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +6495,7 @@ func (x *ImportResponse) String() string {
 func (*ImportResponse) ProtoMessage() {}
 
 func (x *ImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[88]
+	mi := &file_storage_v1_storage_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +6508,7 @@ func (x *ImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResponse.ProtoReflect.Descriptor instead.
 func (*ImportResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{88}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{90}
 }
 
 type DescribeBackupRequest struct {
@@ -6415,7 +6521,7 @@ type DescribeBackupRequest struct {
 
 func (x *DescribeBackupRequest) Reset() {
 	*x = DescribeBackupRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[89]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6427,7 +6533,7 @@ func (x *DescribeBackupRequest) String() string {
 func (*DescribeBackupRequest) ProtoMessage() {}
 
 func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[89]
+	mi := &file_storage_v1_storage_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6440,7 +6546,7 @@ func (x *DescribeBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupRequest.ProtoReflect.Descriptor instead.
 func (*DescribeBackupRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{89}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DescribeBackupRequest) GetPath() string {
@@ -6469,7 +6575,7 @@ type DescribeBackupResponse struct {
 
 func (x *DescribeBackupResponse) Reset() {
 	*x = DescribeBackupResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[90]
+	mi := &file_storage_v1_storage_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6481,7 +6587,7 @@ func (x *DescribeBackupResponse) String() string {
 func (*DescribeBackupResponse) ProtoMessage() {}
 
 func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[90]
+	mi := &file_storage_v1_storage_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6494,7 +6600,7 @@ func (x *DescribeBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeBackupResponse.ProtoReflect.Descriptor instead.
 func (*DescribeBackupResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{90}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DescribeBackupResponse) GetBackup() *v1.Backup {
@@ -6532,7 +6638,7 @@ type BackupTable struct {
 
 func (x *BackupTable) Reset() {
 	*x = BackupTable{}
-	mi := &file_storage_v1_storage_proto_msgTypes[91]
+	mi := &file_storage_v1_storage_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6650,7 @@ func (x *BackupTable) String() string {
 func (*BackupTable) ProtoMessage() {}
 
 func (x *BackupTable) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[91]
+	mi := &file_storage_v1_storage_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6663,7 @@ func (x *BackupTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTable.ProtoReflect.Descriptor instead.
 func (*BackupTable) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{91}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BackupTable) GetNamespace() string {
@@ -6605,7 +6711,7 @@ type CountNullsRequest struct {
 
 func (x *CountNullsRequest) Reset() {
 	*x = CountNullsRequest{}
-	mi := &file_storage_v1_storage_proto_msgTypes[92]
+	mi := &file_storage_v1_storage_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6723,7 @@ func (x *CountNullsRequest) String() string {
 func (*CountNullsRequest) ProtoMessage() {}
 
 func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[92]
+	mi := &file_storage_v1_storage_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6736,7 @@ func (x *CountNullsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsRequest.ProtoReflect.Descriptor instead.
 func (*CountNullsRequest) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{92}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CountNullsRequest) GetShard() uint32 {
@@ -6688,7 +6794,7 @@ type CountNullsResponse struct {
 
 func (x *CountNullsResponse) Reset() {
 	*x = CountNullsResponse{}
-	mi := &file_storage_v1_storage_proto_msgTypes[93]
+	mi := &file_storage_v1_storage_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6700,7 +6806,7 @@ func (x *CountNullsResponse) String() string {
 func (*CountNullsResponse) ProtoMessage() {}
 
 func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_storage_v1_storage_proto_msgTypes[93]
+	mi := &file_storage_v1_storage_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6713,7 +6819,7 @@ func (x *CountNullsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountNullsResponse.ProtoReflect.Descriptor instead.
 func (*CountNullsResponse) Descriptor() ([]byte, []int) {
-	return file_storage_v1_storage_proto_rawDescGZIP(), []int{93}
+	return file_storage_v1_storage_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CountNullsResponse) GetRows() uint64 {
@@ -6742,7 +6848,12 @@ var File_storage_v1_storage_proto protoreflect.FileDescriptor
 const file_storage_v1_storage_proto_rawDesc = "" +
 	"\n" +
 	"\x18storage/v1/storage.proto\x12\n" +
-	"storage.v1\x1a\x18catalog/v1/catalog.proto\x1a\x12expr/v1/expr.proto\x1a\x16storage/v1/topic.proto\"\x88\x01\n" +
+	"storage.v1\x1a\x18catalog/v1/catalog.proto\x1a\x12expr/v1/expr.proto\x1a\x16storage/v1/topic.proto\"k\n" +
+	"\x0fBackfillRequest\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x19\n" +
+	"\btable_id\x18\x02 \x01(\rR\atableId\x12'\n" +
+	"\x0fcatalog_version\x18\x03 \x01(\x04R\x0ecatalogVersion\"\x12\n" +
+	"\x10BackfillResponse\"\x88\x01\n" +
 	"\x11BuildIndexRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x19\n" +
@@ -6840,7 +6951,7 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\vLeaseWriter\x12\x1f\n" +
 	"\vtext_column\x18\x01 \x01(\tR\n" +
 	"textColumn\x12\x19\n" +
-	"\bbegan_us\x18\x02 \x01(\x04R\abeganUs\"\xbf\x02\n" +
+	"\bbegan_us\x18\x02 \x01(\x04R\abeganUs\"\xe1\x02\n" +
 	"\n" +
 	"TableWrite\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12%\n" +
@@ -6851,7 +6962,8 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x04rows\x18\x05 \x03(\fR\x04rows\x12#\n" +
 	"\rexpected_seqs\x18\x06 \x03(\x06R\fexpectedSeqs\x12\x1a\n" +
 	"\bpolicies\x18\a \x01(\bR\bpolicies\x12,\n" +
-	"\x06checks\x18\b \x03(\v2\x14.storage.v1.RowCheckR\x06checks\"O\n" +
+	"\x06checks\x18\b \x03(\v2\x14.storage.v1.RowCheckR\x06checks\x12 \n" +
+	"\vunpublished\x18( \x01(\bR\vunpublished\"O\n" +
 	"\bRowCheck\x12+\n" +
 	"\tcondition\x18\x01 \x01(\v2\r.expr.v1.ExprR\tcondition\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\"\x9b\x01\n" +
@@ -7260,7 +7372,7 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_INSERT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_KIND_UPDATE\x10\x02\x12\x16\n" +
-	"\x12CHANGE_KIND_DELETE\x10\x032\x82\x14\n" +
+	"\x12CHANGE_KIND_DELETE\x10\x032\xc9\x14\n" +
 	"\x0eStorageService\x12<\n" +
 	"\x05Write\x12\x18.storage.v1.WriteRequest\x1a\x19.storage.v1.WriteResponse\x12R\n" +
 	"\vWriteStream\x12\x1e.storage.v1.WriteStreamRequest\x1a\x1f.storage.v1.WriteStreamResponse(\x010\x01\x12?\n" +
@@ -7299,7 +7411,8 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"CountNulls\x12\x1d.storage.v1.CountNullsRequest\x1a\x1e.storage.v1.CountNullsResponse\x12<\n" +
 	"\x05Reach\x12\x18.storage.v1.ReachRequest\x1a\x19.storage.v1.ReachResponse\x12K\n" +
 	"\n" +
-	"BuildIndex\x12\x1d.storage.v1.BuildIndexRequest\x1a\x1e.storage.v1.BuildIndexResponseB:Z8github.com/kalamdb/kalamdb-go/proto/storage/v1;storagev1b\x06proto3"
+	"BuildIndex\x12\x1d.storage.v1.BuildIndexRequest\x1a\x1e.storage.v1.BuildIndexResponse\x12E\n" +
+	"\bBackfill\x12\x1b.storage.v1.BackfillRequest\x1a\x1c.storage.v1.BackfillResponseB:Z8github.com/kalamdb/kalamdb-go/proto/storage/v1;storagev1b\x06proto3"
 
 var (
 	file_storage_v1_storage_proto_rawDescOnce sync.Once
@@ -7314,7 +7427,7 @@ func file_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
+var file_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
 var file_storage_v1_storage_proto_goTypes = []any{
 	(Durability)(0),                  // 0: storage.v1.Durability
 	(Operation)(0),                   // 1: storage.v1.Operation
@@ -7323,244 +7436,248 @@ var file_storage_v1_storage_proto_goTypes = []any{
 	(Consistency)(0),                 // 4: storage.v1.Consistency
 	(RowFormat)(0),                   // 5: storage.v1.RowFormat
 	(ChangeKind)(0),                  // 6: storage.v1.ChangeKind
-	(*BuildIndexRequest)(nil),        // 7: storage.v1.BuildIndexRequest
-	(*BuildIndexResponse)(nil),       // 8: storage.v1.BuildIndexResponse
-	(*ReachRequest)(nil),             // 9: storage.v1.ReachRequest
-	(*ReachResponse)(nil),            // 10: storage.v1.ReachResponse
-	(*CheckRestoreUserRequest)(nil),  // 11: storage.v1.CheckRestoreUserRequest
-	(*CheckRestoreUserResponse)(nil), // 12: storage.v1.CheckRestoreUserResponse
-	(*RestoreUserRequest)(nil),       // 13: storage.v1.RestoreUserRequest
-	(*RestoreUserResponse)(nil),      // 14: storage.v1.RestoreUserResponse
-	(*RestoredRows)(nil),             // 15: storage.v1.RestoredRows
-	(*RestoreRowsRequest)(nil),       // 16: storage.v1.RestoreRowsRequest
-	(*RestoreRowsResponse)(nil),      // 17: storage.v1.RestoreRowsResponse
-	(*MoveSegmentsRequest)(nil),      // 18: storage.v1.MoveSegmentsRequest
-	(*MoveSegmentsResponse)(nil),     // 19: storage.v1.MoveSegmentsResponse
-	(*CountStorageRequest)(nil),      // 20: storage.v1.CountStorageRequest
-	(*CountStorageResponse)(nil),     // 21: storage.v1.CountStorageResponse
-	(*ReadProbeRequest)(nil),         // 22: storage.v1.ReadProbeRequest
-	(*ReadProbeResponse)(nil),        // 23: storage.v1.ReadProbeResponse
-	(*WriteRequest)(nil),             // 24: storage.v1.WriteRequest
-	(*Lease)(nil),                    // 25: storage.v1.Lease
-	(*LeaseWriter)(nil),              // 26: storage.v1.LeaseWriter
-	(*TableWrite)(nil),               // 27: storage.v1.TableWrite
-	(*RowCheck)(nil),                 // 28: storage.v1.RowCheck
-	(*WriteResponse)(nil),            // 29: storage.v1.WriteResponse
-	(*GetRowRequest)(nil),            // 30: storage.v1.GetRowRequest
-	(*GetRowResponse)(nil),           // 31: storage.v1.GetRowResponse
-	(*CheckCommitRequest)(nil),       // 32: storage.v1.CheckCommitRequest
-	(*CheckCommitResponse)(nil),      // 33: storage.v1.CheckCommitResponse
-	(*CommitRequest)(nil),            // 34: storage.v1.CommitRequest
-	(*TableRead)(nil),                // 35: storage.v1.TableRead
-	(*CommitResponse)(nil),           // 36: storage.v1.CommitResponse
-	(*TableWriteResult)(nil),         // 37: storage.v1.TableWriteResult
-	(*WriteStreamRequest)(nil),       // 38: storage.v1.WriteStreamRequest
-	(*WriteStreamResponse)(nil),      // 39: storage.v1.WriteStreamResponse
-	(*Error)(nil),                    // 40: storage.v1.Error
-	(*ScanRequest)(nil),              // 41: storage.v1.ScanRequest
-	(*PlanRequest)(nil),              // 42: storage.v1.PlanRequest
-	(*PlanTable)(nil),                // 43: storage.v1.PlanTable
-	(*RunPlanRequest)(nil),           // 44: storage.v1.RunPlanRequest
-	(*RunPlanResponse)(nil),          // 45: storage.v1.RunPlanResponse
-	(*ReadRequest)(nil),              // 46: storage.v1.ReadRequest
-	(*ReadResponse)(nil),             // 47: storage.v1.ReadResponse
-	(*RowForm)(nil),                  // 48: storage.v1.RowForm
-	(*ScanHeader)(nil),               // 49: storage.v1.ScanHeader
-	(*Change)(nil),                   // 50: storage.v1.Change
-	(*Growth)(nil),                   // 51: storage.v1.Growth
-	(*WatchRequest)(nil),             // 52: storage.v1.WatchRequest
-	(*WatchAdd)(nil),                 // 53: storage.v1.WatchAdd
-	(*WatchResponse)(nil),            // 54: storage.v1.WatchResponse
-	(*Flushed)(nil),                  // 55: storage.v1.Flushed
-	(*WatchStarted)(nil),             // 56: storage.v1.WatchStarted
-	(*ChangeBatch)(nil),              // 57: storage.v1.ChangeBatch
-	(*WatchEnded)(nil),               // 58: storage.v1.WatchEnded
-	(*Progress)(nil),                 // 59: storage.v1.Progress
-	(*TableStatsRequest)(nil),        // 60: storage.v1.TableStatsRequest
-	(*TableStatsResponse)(nil),       // 61: storage.v1.TableStatsResponse
-	(*NodeStatsRequest)(nil),         // 62: storage.v1.NodeStatsRequest
-	(*NodeStatsResponse)(nil),        // 63: storage.v1.NodeStatsResponse
-	(*PurgeRequest)(nil),             // 64: storage.v1.PurgeRequest
-	(*PurgeResponse)(nil),            // 65: storage.v1.PurgeResponse
-	(*FlushRequest)(nil),             // 66: storage.v1.FlushRequest
-	(*FlushResponse)(nil),            // 67: storage.v1.FlushResponse
-	(*CompactRequest)(nil),           // 68: storage.v1.CompactRequest
-	(*CompactResponse)(nil),          // 69: storage.v1.CompactResponse
-	(*ListManifestsRequest)(nil),     // 70: storage.v1.ListManifestsRequest
-	(*ListManifestsResponse)(nil),    // 71: storage.v1.ListManifestsResponse
-	(*Manifest)(nil),                 // 72: storage.v1.Manifest
-	(*Segment)(nil),                  // 73: storage.v1.Segment
-	(*SegmentColumn)(nil),            // 74: storage.v1.SegmentColumn
-	(*FetchSegmentRequest)(nil),      // 75: storage.v1.FetchSegmentRequest
-	(*FetchSegmentResponse)(nil),     // 76: storage.v1.FetchSegmentResponse
-	(*HoldSegmentsRequest)(nil),      // 77: storage.v1.HoldSegmentsRequest
-	(*HoldSegmentsResponse)(nil),     // 78: storage.v1.HoldSegmentsResponse
-	(*SurveyUserRequest)(nil),        // 79: storage.v1.SurveyUserRequest
-	(*SurveyUserResponse)(nil),       // 80: storage.v1.SurveyUserResponse
-	(*EraseUserRequest)(nil),         // 81: storage.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),        // 82: storage.v1.EraseUserResponse
-	(*ScrubUserRequest)(nil),         // 83: storage.v1.ScrubUserRequest
-	(*ScrubUserResponse)(nil),        // 84: storage.v1.ScrubUserResponse
-	(*FreezeShardRequest)(nil),       // 85: storage.v1.FreezeShardRequest
-	(*FreezeShardResponse)(nil),      // 86: storage.v1.FreezeShardResponse
-	(*ViewShardRequest)(nil),         // 87: storage.v1.ViewShardRequest
-	(*ViewShardResponse)(nil),        // 88: storage.v1.ViewShardResponse
-	(*ThawShardRequest)(nil),         // 89: storage.v1.ThawShardRequest
-	(*ThawShardResponse)(nil),        // 90: storage.v1.ThawShardResponse
-	(*WriteBackupRequest)(nil),       // 91: storage.v1.WriteBackupRequest
-	(*WriteBackupResponse)(nil),      // 92: storage.v1.WriteBackupResponse
-	(*ImportRequest)(nil),            // 93: storage.v1.ImportRequest
-	(*ImportRow)(nil),                // 94: storage.v1.ImportRow
-	(*ImportResponse)(nil),           // 95: storage.v1.ImportResponse
-	(*DescribeBackupRequest)(nil),    // 96: storage.v1.DescribeBackupRequest
-	(*DescribeBackupResponse)(nil),   // 97: storage.v1.DescribeBackupResponse
-	(*BackupTable)(nil),              // 98: storage.v1.BackupTable
-	(*CountNullsRequest)(nil),        // 99: storage.v1.CountNullsRequest
-	(*CountNullsResponse)(nil),       // 100: storage.v1.CountNullsResponse
-	nil,                              // 101: storage.v1.Error.FieldsEntry
-	nil,                              // 102: storage.v1.WatchEnded.FieldsEntry
-	nil,                              // 103: storage.v1.NodeStatsResponse.MetricsEntry
-	(*v1.Storage)(nil),               // 104: catalog.v1.Storage
-	(*v1.Identity)(nil),              // 105: catalog.v1.Identity
-	(*TopicAck)(nil),                 // 106: storage.v1.TopicAck
-	(*v11.Expr)(nil),                 // 107: expr.v1.Expr
-	(*v11.OrderBy)(nil),              // 108: expr.v1.OrderBy
-	(*v1.ErasureSurvey)(nil),         // 109: catalog.v1.ErasureSurvey
-	(*v1.KeptFiles)(nil),             // 110: catalog.v1.KeptFiles
-	(*v1.Table)(nil),                 // 111: catalog.v1.Table
-	(*v1.Backup)(nil),                // 112: catalog.v1.Backup
+	(*BackfillRequest)(nil),          // 7: storage.v1.BackfillRequest
+	(*BackfillResponse)(nil),         // 8: storage.v1.BackfillResponse
+	(*BuildIndexRequest)(nil),        // 9: storage.v1.BuildIndexRequest
+	(*BuildIndexResponse)(nil),       // 10: storage.v1.BuildIndexResponse
+	(*ReachRequest)(nil),             // 11: storage.v1.ReachRequest
+	(*ReachResponse)(nil),            // 12: storage.v1.ReachResponse
+	(*CheckRestoreUserRequest)(nil),  // 13: storage.v1.CheckRestoreUserRequest
+	(*CheckRestoreUserResponse)(nil), // 14: storage.v1.CheckRestoreUserResponse
+	(*RestoreUserRequest)(nil),       // 15: storage.v1.RestoreUserRequest
+	(*RestoreUserResponse)(nil),      // 16: storage.v1.RestoreUserResponse
+	(*RestoredRows)(nil),             // 17: storage.v1.RestoredRows
+	(*RestoreRowsRequest)(nil),       // 18: storage.v1.RestoreRowsRequest
+	(*RestoreRowsResponse)(nil),      // 19: storage.v1.RestoreRowsResponse
+	(*MoveSegmentsRequest)(nil),      // 20: storage.v1.MoveSegmentsRequest
+	(*MoveSegmentsResponse)(nil),     // 21: storage.v1.MoveSegmentsResponse
+	(*CountStorageRequest)(nil),      // 22: storage.v1.CountStorageRequest
+	(*CountStorageResponse)(nil),     // 23: storage.v1.CountStorageResponse
+	(*ReadProbeRequest)(nil),         // 24: storage.v1.ReadProbeRequest
+	(*ReadProbeResponse)(nil),        // 25: storage.v1.ReadProbeResponse
+	(*WriteRequest)(nil),             // 26: storage.v1.WriteRequest
+	(*Lease)(nil),                    // 27: storage.v1.Lease
+	(*LeaseWriter)(nil),              // 28: storage.v1.LeaseWriter
+	(*TableWrite)(nil),               // 29: storage.v1.TableWrite
+	(*RowCheck)(nil),                 // 30: storage.v1.RowCheck
+	(*WriteResponse)(nil),            // 31: storage.v1.WriteResponse
+	(*GetRowRequest)(nil),            // 32: storage.v1.GetRowRequest
+	(*GetRowResponse)(nil),           // 33: storage.v1.GetRowResponse
+	(*CheckCommitRequest)(nil),       // 34: storage.v1.CheckCommitRequest
+	(*CheckCommitResponse)(nil),      // 35: storage.v1.CheckCommitResponse
+	(*CommitRequest)(nil),            // 36: storage.v1.CommitRequest
+	(*TableRead)(nil),                // 37: storage.v1.TableRead
+	(*CommitResponse)(nil),           // 38: storage.v1.CommitResponse
+	(*TableWriteResult)(nil),         // 39: storage.v1.TableWriteResult
+	(*WriteStreamRequest)(nil),       // 40: storage.v1.WriteStreamRequest
+	(*WriteStreamResponse)(nil),      // 41: storage.v1.WriteStreamResponse
+	(*Error)(nil),                    // 42: storage.v1.Error
+	(*ScanRequest)(nil),              // 43: storage.v1.ScanRequest
+	(*PlanRequest)(nil),              // 44: storage.v1.PlanRequest
+	(*PlanTable)(nil),                // 45: storage.v1.PlanTable
+	(*RunPlanRequest)(nil),           // 46: storage.v1.RunPlanRequest
+	(*RunPlanResponse)(nil),          // 47: storage.v1.RunPlanResponse
+	(*ReadRequest)(nil),              // 48: storage.v1.ReadRequest
+	(*ReadResponse)(nil),             // 49: storage.v1.ReadResponse
+	(*RowForm)(nil),                  // 50: storage.v1.RowForm
+	(*ScanHeader)(nil),               // 51: storage.v1.ScanHeader
+	(*Change)(nil),                   // 52: storage.v1.Change
+	(*Growth)(nil),                   // 53: storage.v1.Growth
+	(*WatchRequest)(nil),             // 54: storage.v1.WatchRequest
+	(*WatchAdd)(nil),                 // 55: storage.v1.WatchAdd
+	(*WatchResponse)(nil),            // 56: storage.v1.WatchResponse
+	(*Flushed)(nil),                  // 57: storage.v1.Flushed
+	(*WatchStarted)(nil),             // 58: storage.v1.WatchStarted
+	(*ChangeBatch)(nil),              // 59: storage.v1.ChangeBatch
+	(*WatchEnded)(nil),               // 60: storage.v1.WatchEnded
+	(*Progress)(nil),                 // 61: storage.v1.Progress
+	(*TableStatsRequest)(nil),        // 62: storage.v1.TableStatsRequest
+	(*TableStatsResponse)(nil),       // 63: storage.v1.TableStatsResponse
+	(*NodeStatsRequest)(nil),         // 64: storage.v1.NodeStatsRequest
+	(*NodeStatsResponse)(nil),        // 65: storage.v1.NodeStatsResponse
+	(*PurgeRequest)(nil),             // 66: storage.v1.PurgeRequest
+	(*PurgeResponse)(nil),            // 67: storage.v1.PurgeResponse
+	(*FlushRequest)(nil),             // 68: storage.v1.FlushRequest
+	(*FlushResponse)(nil),            // 69: storage.v1.FlushResponse
+	(*CompactRequest)(nil),           // 70: storage.v1.CompactRequest
+	(*CompactResponse)(nil),          // 71: storage.v1.CompactResponse
+	(*ListManifestsRequest)(nil),     // 72: storage.v1.ListManifestsRequest
+	(*ListManifestsResponse)(nil),    // 73: storage.v1.ListManifestsResponse
+	(*Manifest)(nil),                 // 74: storage.v1.Manifest
+	(*Segment)(nil),                  // 75: storage.v1.Segment
+	(*SegmentColumn)(nil),            // 76: storage.v1.SegmentColumn
+	(*FetchSegmentRequest)(nil),      // 77: storage.v1.FetchSegmentRequest
+	(*FetchSegmentResponse)(nil),     // 78: storage.v1.FetchSegmentResponse
+	(*HoldSegmentsRequest)(nil),      // 79: storage.v1.HoldSegmentsRequest
+	(*HoldSegmentsResponse)(nil),     // 80: storage.v1.HoldSegmentsResponse
+	(*SurveyUserRequest)(nil),        // 81: storage.v1.SurveyUserRequest
+	(*SurveyUserResponse)(nil),       // 82: storage.v1.SurveyUserResponse
+	(*EraseUserRequest)(nil),         // 83: storage.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),        // 84: storage.v1.EraseUserResponse
+	(*ScrubUserRequest)(nil),         // 85: storage.v1.ScrubUserRequest
+	(*ScrubUserResponse)(nil),        // 86: storage.v1.ScrubUserResponse
+	(*FreezeShardRequest)(nil),       // 87: storage.v1.FreezeShardRequest
+	(*FreezeShardResponse)(nil),      // 88: storage.v1.FreezeShardResponse
+	(*ViewShardRequest)(nil),         // 89: storage.v1.ViewShardRequest
+	(*ViewShardResponse)(nil),        // 90: storage.v1.ViewShardResponse
+	(*ThawShardRequest)(nil),         // 91: storage.v1.ThawShardRequest
+	(*ThawShardResponse)(nil),        // 92: storage.v1.ThawShardResponse
+	(*WriteBackupRequest)(nil),       // 93: storage.v1.WriteBackupRequest
+	(*WriteBackupResponse)(nil),      // 94: storage.v1.WriteBackupResponse
+	(*ImportRequest)(nil),            // 95: storage.v1.ImportRequest
+	(*ImportRow)(nil),                // 96: storage.v1.ImportRow
+	(*ImportResponse)(nil),           // 97: storage.v1.ImportResponse
+	(*DescribeBackupRequest)(nil),    // 98: storage.v1.DescribeBackupRequest
+	(*DescribeBackupResponse)(nil),   // 99: storage.v1.DescribeBackupResponse
+	(*BackupTable)(nil),              // 100: storage.v1.BackupTable
+	(*CountNullsRequest)(nil),        // 101: storage.v1.CountNullsRequest
+	(*CountNullsResponse)(nil),       // 102: storage.v1.CountNullsResponse
+	nil,                              // 103: storage.v1.Error.FieldsEntry
+	nil,                              // 104: storage.v1.WatchEnded.FieldsEntry
+	nil,                              // 105: storage.v1.NodeStatsResponse.MetricsEntry
+	(*v1.Storage)(nil),               // 106: catalog.v1.Storage
+	(*v1.Identity)(nil),              // 107: catalog.v1.Identity
+	(*TopicAck)(nil),                 // 108: storage.v1.TopicAck
+	(*v11.Expr)(nil),                 // 109: expr.v1.Expr
+	(*v11.OrderBy)(nil),              // 110: expr.v1.OrderBy
+	(*v1.ErasureSurvey)(nil),         // 111: catalog.v1.ErasureSurvey
+	(*v1.KeptFiles)(nil),             // 112: catalog.v1.KeptFiles
+	(*v1.Table)(nil),                 // 113: catalog.v1.Table
+	(*v1.Backup)(nil),                // 114: catalog.v1.Backup
 }
 var file_storage_v1_storage_proto_depIdxs = []int32{
-	15,  // 0: storage.v1.RestoreUserResponse.rows:type_name -> storage.v1.RestoredRows
-	15,  // 1: storage.v1.RestoreRowsResponse.rows:type_name -> storage.v1.RestoredRows
-	104, // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
-	105, // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
-	27,  // 4: storage.v1.WriteRequest.writes:type_name -> storage.v1.TableWrite
-	25,  // 5: storage.v1.WriteRequest.lease:type_name -> storage.v1.Lease
-	106, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
-	26,  // 7: storage.v1.Lease.writer:type_name -> storage.v1.LeaseWriter
+	17,  // 0: storage.v1.RestoreUserResponse.rows:type_name -> storage.v1.RestoredRows
+	17,  // 1: storage.v1.RestoreRowsResponse.rows:type_name -> storage.v1.RestoredRows
+	106, // 2: storage.v1.ReadProbeRequest.storage:type_name -> catalog.v1.Storage
+	107, // 3: storage.v1.WriteRequest.identity:type_name -> catalog.v1.Identity
+	29,  // 4: storage.v1.WriteRequest.writes:type_name -> storage.v1.TableWrite
+	27,  // 5: storage.v1.WriteRequest.lease:type_name -> storage.v1.Lease
+	108, // 6: storage.v1.WriteRequest.acks:type_name -> storage.v1.TopicAck
+	28,  // 7: storage.v1.Lease.writer:type_name -> storage.v1.LeaseWriter
 	1,   // 8: storage.v1.TableWrite.operation:type_name -> storage.v1.Operation
 	2,   // 9: storage.v1.TableWrite.on_conflict:type_name -> storage.v1.OnConflict
-	28,  // 10: storage.v1.TableWrite.checks:type_name -> storage.v1.RowCheck
-	107, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
+	30,  // 10: storage.v1.TableWrite.checks:type_name -> storage.v1.RowCheck
+	109, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
 	0,   // 12: storage.v1.WriteResponse.durability:type_name -> storage.v1.Durability
-	37,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
-	105, // 14: storage.v1.GetRowRequest.identity:type_name -> catalog.v1.Identity
-	34,  // 15: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
-	24,  // 16: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
-	35,  // 17: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
-	29,  // 18: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
-	24,  // 19: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
-	29,  // 20: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
-	40,  // 21: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
-	101, // 22: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
-	105, // 23: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
-	107, // 24: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
-	108, // 25: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
+	39,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
+	107, // 14: storage.v1.GetRowRequest.identity:type_name -> catalog.v1.Identity
+	36,  // 15: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
+	26,  // 16: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
+	37,  // 17: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
+	31,  // 18: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
+	26,  // 19: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
+	31,  // 20: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
+	42,  // 21: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
+	103, // 22: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
+	107, // 23: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
+	109, // 24: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
+	110, // 25: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
 	4,   // 26: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
 	3,   // 27: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
-	105, // 28: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
-	43,  // 29: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
+	107, // 28: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
+	45,  // 29: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
 	4,   // 30: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
-	48,  // 31: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
-	107, // 32: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
-	42,  // 33: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
-	47,  // 34: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
-	41,  // 35: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
-	48,  // 36: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
+	50,  // 31: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
+	109, // 32: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
+	44,  // 33: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
+	49,  // 34: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
+	43,  // 35: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
+	50,  // 36: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
 	5,   // 37: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
 	6,   // 38: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
-	51,  // 39: storage.v1.Change.growth:type_name -> storage.v1.Growth
-	53,  // 40: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
-	105, // 41: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
-	56,  // 42: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
-	57,  // 43: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
-	58,  // 44: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
-	59,  // 45: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
-	55,  // 46: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
-	50,  // 47: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
-	102, // 48: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
-	103, // 49: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
-	72,  // 50: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
-	74,  // 51: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
-	73,  // 52: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
-	109, // 53: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
-	110, // 54: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	110, // 55: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	111, // 56: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
-	94,  // 57: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
-	112, // 58: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
-	98,  // 59: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
-	24,  // 60: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
-	38,  // 61: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
-	34,  // 62: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
-	32,  // 63: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
-	46,  // 64: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
-	44,  // 65: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
-	30,  // 66: storage.v1.StorageService.GetRow:input_type -> storage.v1.GetRowRequest
-	52,  // 67: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
-	60,  // 68: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
-	62,  // 69: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
-	64,  // 70: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
-	66,  // 71: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
-	68,  // 72: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
-	70,  // 73: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
-	75,  // 74: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
-	77,  // 75: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
-	79,  // 76: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
-	81,  // 77: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
-	83,  // 78: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
-	18,  // 79: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
-	20,  // 80: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
-	22,  // 81: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
-	85,  // 82: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
-	87,  // 83: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
-	89,  // 84: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
-	91,  // 85: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
-	93,  // 86: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
-	96,  // 87: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
-	11,  // 88: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
-	13,  // 89: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
-	16,  // 90: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
-	99,  // 91: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
-	9,   // 92: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
-	7,   // 93: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
-	29,  // 94: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
-	39,  // 95: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
-	36,  // 96: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
-	33,  // 97: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
-	47,  // 98: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
-	45,  // 99: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
-	31,  // 100: storage.v1.StorageService.GetRow:output_type -> storage.v1.GetRowResponse
-	54,  // 101: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
-	61,  // 102: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
-	63,  // 103: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
-	65,  // 104: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
-	67,  // 105: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
-	69,  // 106: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
-	71,  // 107: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
-	76,  // 108: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
-	78,  // 109: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
-	80,  // 110: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
-	82,  // 111: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
-	84,  // 112: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
-	19,  // 113: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
-	21,  // 114: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
-	23,  // 115: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
-	86,  // 116: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
-	88,  // 117: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
-	90,  // 118: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
-	92,  // 119: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
-	95,  // 120: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
-	97,  // 121: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
-	12,  // 122: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
-	14,  // 123: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
-	17,  // 124: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
-	100, // 125: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
-	10,  // 126: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
-	8,   // 127: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
-	94,  // [94:128] is the sub-list for method output_type
-	60,  // [60:94] is the sub-list for method input_type
+	53,  // 39: storage.v1.Change.growth:type_name -> storage.v1.Growth
+	55,  // 40: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
+	107, // 41: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
+	58,  // 42: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
+	59,  // 43: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
+	60,  // 44: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
+	61,  // 45: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
+	57,  // 46: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
+	52,  // 47: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
+	104, // 48: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
+	105, // 49: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
+	74,  // 50: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
+	76,  // 51: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
+	75,  // 52: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
+	111, // 53: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
+	112, // 54: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	112, // 55: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	113, // 56: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
+	96,  // 57: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
+	114, // 58: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
+	100, // 59: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
+	26,  // 60: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
+	40,  // 61: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
+	36,  // 62: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
+	34,  // 63: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
+	48,  // 64: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
+	46,  // 65: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
+	32,  // 66: storage.v1.StorageService.GetRow:input_type -> storage.v1.GetRowRequest
+	54,  // 67: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
+	62,  // 68: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
+	64,  // 69: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
+	66,  // 70: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
+	68,  // 71: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
+	70,  // 72: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
+	72,  // 73: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
+	77,  // 74: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
+	79,  // 75: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
+	81,  // 76: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
+	83,  // 77: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
+	85,  // 78: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
+	20,  // 79: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
+	22,  // 80: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
+	24,  // 81: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
+	87,  // 82: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
+	89,  // 83: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
+	91,  // 84: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
+	93,  // 85: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
+	95,  // 86: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
+	98,  // 87: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
+	13,  // 88: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
+	15,  // 89: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
+	18,  // 90: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
+	101, // 91: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
+	11,  // 92: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
+	9,   // 93: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
+	7,   // 94: storage.v1.StorageService.Backfill:input_type -> storage.v1.BackfillRequest
+	31,  // 95: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
+	41,  // 96: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
+	38,  // 97: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
+	35,  // 98: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
+	49,  // 99: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
+	47,  // 100: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
+	33,  // 101: storage.v1.StorageService.GetRow:output_type -> storage.v1.GetRowResponse
+	56,  // 102: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
+	63,  // 103: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
+	65,  // 104: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
+	67,  // 105: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
+	69,  // 106: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
+	71,  // 107: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
+	73,  // 108: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
+	78,  // 109: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
+	80,  // 110: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
+	82,  // 111: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
+	84,  // 112: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
+	86,  // 113: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
+	21,  // 114: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
+	23,  // 115: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
+	25,  // 116: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
+	88,  // 117: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
+	90,  // 118: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
+	92,  // 119: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
+	94,  // 120: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
+	97,  // 121: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
+	99,  // 122: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
+	14,  // 123: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
+	16,  // 124: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
+	19,  // 125: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
+	102, // 126: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
+	12,  // 127: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
+	10,  // 128: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
+	8,   // 129: storage.v1.StorageService.Backfill:output_type -> storage.v1.BackfillResponse
+	95,  // [95:130] is the sub-list for method output_type
+	60,  // [60:95] is the sub-list for method input_type
 	60,  // [60:60] is the sub-list for extension type_name
 	60,  // [60:60] is the sub-list for extension extendee
 	0,   // [0:60] is the sub-list for field type_name
@@ -7572,25 +7689,25 @@ func file_storage_v1_storage_proto_init() {
 		return
 	}
 	file_storage_v1_topic_proto_init()
-	file_storage_v1_storage_proto_msgTypes[45].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[47].OneofWrappers = []any{
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[47].OneofWrappers = []any{
+	file_storage_v1_storage_proto_msgTypes[49].OneofWrappers = []any{
 		(*WatchResponse_Started)(nil),
 		(*WatchResponse_Changes)(nil),
 		(*WatchResponse_Ended)(nil),
 		(*WatchResponse_Progress)(nil),
 		(*WatchResponse_Flushed)(nil),
 	}
-	file_storage_v1_storage_proto_msgTypes[53].OneofWrappers = []any{}
+	file_storage_v1_storage_proto_msgTypes[55].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_storage_v1_storage_proto_rawDesc), len(file_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   97,
+			NumMessages:   99,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

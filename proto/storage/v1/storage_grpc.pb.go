@@ -57,6 +57,7 @@ const (
 	StorageService_CountNulls_FullMethodName       = "/storage.v1.StorageService/CountNulls"
 	StorageService_Reach_FullMethodName            = "/storage.v1.StorageService/Reach"
 	StorageService_BuildIndex_FullMethodName       = "/storage.v1.StorageService/BuildIndex"
+	StorageService_Backfill_FullMethodName         = "/storage.v1.StorageService/Backfill"
 )
 
 // StorageServiceClient is the client API for StorageService service.
@@ -139,6 +140,9 @@ type StorageServiceClient interface {
 	// BuildIndex gives the rows that a shard has of a table their entries in an index, while writes go on. The shard's leader does it; asking again is
 	// harmless.
 	BuildIndex(ctx context.Context, in *BuildIndexRequest, opts ...grpc.CallOption) (*BuildIndexResponse, error)
+	// Backfill rewrites the rows of a table that hold NULL in a column with a backfill_job, while writes go on. The shard's leader does it; asking again is
+	// harmless.
+	Backfill(ctx context.Context, in *BackfillRequest, opts ...grpc.CallOption) (*BackfillResponse, error)
 }
 
 type storageServiceClient struct {
@@ -513,6 +517,16 @@ func (c *storageServiceClient) BuildIndex(ctx context.Context, in *BuildIndexReq
 	return out, nil
 }
 
+func (c *storageServiceClient) Backfill(ctx context.Context, in *BackfillRequest, opts ...grpc.CallOption) (*BackfillResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(BackfillResponse)
+	err := c.cc.Invoke(ctx, StorageService_Backfill_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // StorageServiceServer is the server API for StorageService service.
 // All implementations must embed UnimplementedStorageServiceServer
 // for forward compatibility.
@@ -593,6 +607,9 @@ type StorageServiceServer interface {
 	// BuildIndex gives the rows that a shard has of a table their entries in an index, while writes go on. The shard's leader does it; asking again is
 	// harmless.
 	BuildIndex(context.Context, *BuildIndexRequest) (*BuildIndexResponse, error)
+	// Backfill rewrites the rows of a table that hold NULL in a column with a backfill_job, while writes go on. The shard's leader does it; asking again is
+	// harmless.
+	Backfill(context.Context, *BackfillRequest) (*BackfillResponse, error)
 	mustEmbedUnimplementedStorageServiceServer()
 }
 
@@ -704,6 +721,9 @@ func (UnimplementedStorageServiceServer) Reach(context.Context, *ReachRequest) (
 }
 func (UnimplementedStorageServiceServer) BuildIndex(context.Context, *BuildIndexRequest) (*BuildIndexResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BuildIndex not implemented")
+}
+func (UnimplementedStorageServiceServer) Backfill(context.Context, *BackfillRequest) (*BackfillResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Backfill not implemented")
 }
 func (UnimplementedStorageServiceServer) mustEmbedUnimplementedStorageServiceServer() {}
 func (UnimplementedStorageServiceServer) testEmbeddedByValue()                        {}
@@ -1302,6 +1322,24 @@ func _StorageService_BuildIndex_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StorageService_Backfill_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(BackfillRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StorageServiceServer).Backfill(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StorageService_Backfill_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StorageServiceServer).Backfill(ctx, req.(*BackfillRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // StorageService_ServiceDesc is the grpc.ServiceDesc for StorageService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1428,6 +1466,10 @@ var StorageService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "BuildIndex",
 			Handler:    _StorageService_BuildIndex_Handler,
+		},
+		{
+			MethodName: "Backfill",
+			Handler:    _StorageService_Backfill_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -85,11 +85,17 @@ func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace stri
 	if asking != nil {
 		cmd.JobId = rowsJob(own, asking)
 	}
+	backfill := d.askForBackfill(cmd, own)
 	resp, err := d.apply(ctx, &catalogv1.Command{RequestId: own[:], Command: &catalogv1.Command_AlterTable{AlterTable: cmd}})
 	if err != nil {
 		return "", err
 	}
 	version := resp.GetTable().GetSchemaVersion()
+	if backfill != "" && !d.Catalog.IsDraft() { // the transaction's COMMIT makes the job
+		if version, err = d.awaitBackfill(ctx, resp.GetTable(), backfill); err != nil {
+			return "", err
+		}
+	}
 	if asking != nil {
 		waited, now, err := d.awaitRows(ctx, resp.GetTable(), asking)
 		if err != nil && len(cmd.GetMore()) > 0 {
@@ -269,7 +275,7 @@ func changeSetting(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.Tabl
 }
 
 // missing is what the rows there are show in a column that is added: its DEFAULT as of now. Generated ids have no value that all of them could
-// show: NULL.
+// show: see backfill.go.
 func (d *DDL) missing(id catalog.Identity, c *catalog.Column) ([]byte, error) {
 	var v datum.Datum
 	switch c.Default.Kind {

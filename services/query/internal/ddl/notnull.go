@@ -28,7 +28,7 @@ func rowsJob(request requestid.ID, asking *catalogv1.AlterTable) string {
 
 // asksForNotNull reports whether a change makes a column NOT NULL that rows may have no value in.
 func (d *DDL) asksForNotNull(s *sqlfront.TableChange) bool {
-	return setsNotNull(s) || d.NeedsNoRows(s)
+	return setsNotNull(s) || d.NeedsNoRows(s) || s.Add != nil && s.Add.NotNull && s.Add.Default.Kind.Volatile()
 }
 
 // setsNotNull reports whether a change makes a column NOT NULL that the table has.
@@ -38,7 +38,7 @@ func setsNotNull(s *sqlfront.TableChange) bool {
 
 // NeedsNoRows reports whether a column is added that only a table without rows can have: NOT NULL, and rows from before it would show nothing.
 func (d *DDL) NeedsNoRows(s *sqlfront.TableChange) bool {
-	if s.Add == nil || !s.Add.NotNull || s.Add.Default.Kind == catalog.DefaultLiteral {
+	if s.Add == nil || !s.Add.NotNull || s.Add.Default.Kind == catalog.DefaultLiteral || d.backfills(s.Add.Default.Kind) {
 		return false
 	}
 	generated := s.Add.Default.Kind != catalog.DefaultNow && s.Add.Default.Kind != catalog.DefaultCurrentUser
@@ -92,8 +92,18 @@ func (d *DDL) awaitColumn(ctx context.Context, altered *catalogv1.Table, column 
 	}
 }
 
-// Await waits for the jobs that a table's new definition needs: to build indexes, and to look for NULL. It says what they have refused.
+// Await waits for the jobs that a table's new definition needs: to backfill columns, to build indexes, and to look for NULL. It says what they have refused.
 func (d *DDL) Await(ctx context.Context, altered *catalogv1.Table) error {
+	for _, c := range altered.GetColumns() {
+		if job := c.GetBackfillJob(); job != "" {
+			if err := d.startBackfill(ctx, altered, job); err != nil {
+				return err
+			}
+			if _, err := d.awaitBackfill(ctx, altered, job); err != nil {
+				return err
+			}
+		}
+	}
 	for _, x := range altered.GetIndexes() {
 		if x.GetJob() != "" {
 			if _, err := d.awaitIndex(ctx, altered, x.GetJob()); err != nil {

@@ -34,15 +34,16 @@ func MayFailPartly(s *sqlfront.AlterTable) bool {
 func ObstacleTo(before, next *catalog.Table) (*Obstacle, error) {
 	for i := range next.Columns {
 		c := &next.Columns[i]
-		if was, ok := before.AnyColumn(c.ID); ok && c.NotNullJob != "" && was.NotNullJob == "" {
+		if was, ok := before.AnyColumn(c.ID); ok && c.NotNullJob != "" && was.NotNullJob == "" && c.BackfillJob == "" {
 			return &Obstacle{Columns: sqlfront.QuoteName(c.Name), Where: sqlfront.QuoteName(c.Name) + " IS NULL",
 				Err: dberr.New(dberr.NotNullViolation, "column '%s' of %s cannot become NOT NULL: some rows hold NULL", c.Name, next.QualifiedName())}, nil
 		}
 	}
 	for i := range next.Checks {
 		c := &next.Checks[i]
-		// CURRENT_USER is the owner of each row for the job, and the caller for a query.
-		if c.ID >= before.NextColumnID && proto.Equal(predicate.WithSession(c.Filter, &predicate.Env{}), c.Filter) {
+		// CURRENT_USER is the owner of each row for the job, and the caller for a query. Generated values are not known yet.
+		generated := slices.ContainsFunc(next.Columns, func(o catalog.Column) bool { return o.BackfillJob != "" && slices.Contains(c.ColumnIDs, o.ID) })
+		if c.ID >= before.NextColumnID && !generated && proto.Equal(predicate.WithSession(c.Filter, &predicate.Env{}), c.Filter) {
 			columns, err := selectList(before, next, c.ColumnIDs)
 			return &Obstacle{Columns: columns, Where: "NOT (" + c.Condition + "\n)", // the condition may end with a comment
 				Err: dberr.New(dberr.CheckViolation, "check constraint \"%s\" of relation \"%s\" is violated by some row", c.Name, next.ShownName())}, err

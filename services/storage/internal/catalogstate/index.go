@@ -98,6 +98,34 @@ func (t *transaction) forgetIndexes(table uint32) error {
 	return nil
 }
 
+// beginJobs makes the jobs of a change: the one that validates rows or builds an index, and the backfill of new columns.
+func (t *transaction) beginJobs(c *catalogv1.AlterTable, p *catalogv1.Table, job string) error {
+	backfill := ""
+	for _, one := range append([]*catalogv1.AlterTable{c}, c.GetMore()...) {
+		switch id := one.GetAddColumn().GetBackfillJob(); {
+		case id == "":
+		case !validJobID(id) || id == job || backfill != "" && id != backfill:
+			return refuse(dberr.InvalidArgument, "%q is not the id of the statement's one backfill job", id)
+		default:
+			backfill = id
+		}
+	}
+	if backfill != "" && t.made[p.GetId()] { // there are no rows
+		tabledef.EndJob(p, backfill, true)
+	}
+	if backfill == "" || t.made != nil { // a transaction's query node makes the job, after the transaction's rows are written
+		return t.beginJob(p, job)
+	}
+	if number(t.bucket(bucketMeta), keyJobsOpen)+2 > jobsOpenMax { // the second job must not be refused after the first is written
+		return refuse(dberr.LimitExceeded, "too many jobs wait or run, the limit is %d (jobsOpenMax)", jobsOpenMax)
+	}
+	if err := t.beginJob(p, job); err != nil {
+		return err
+	}
+	_, err := t.createJob(&catalogv1.CreateJob{Job: catalog.BackfillJob(p, backfill)})
+	return err
+}
+
 // beginJob makes the job that a column or an index of a changed table refers to.
 func (t *transaction) beginJob(p *catalogv1.Table, job string) error {
 	if job == "" {

@@ -245,7 +245,7 @@ func (t *transaction) endJob(j *catalogv1.Job) (*catalogv1.ApplyResponse, error)
 			return nil, err
 		}
 	}
-	if j.GetType() == catalog.JobNotNull || j.GetType() == catalog.JobCheck || j.GetType() == catalog.JobIndex {
+	if j.GetType() == catalog.JobNotNull || j.GetType() == catalog.JobCheck || j.GetType() == catalog.JobIndex || j.GetType() == catalog.JobBackfill {
 		if err := t.endTableJob(j); err != nil {
 			return nil, err
 		}

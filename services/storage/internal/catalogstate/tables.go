@@ -174,7 +174,7 @@ func (t *transaction) alterTable(c *catalogv1.AlterTable) (*catalogv1.ApplyRespo
 	if t.made[p.GetId()] && a.Job != "" { // there are no rows to look at
 		tabledef.EndJob(p, a.Job, true)
 	}
-	if err := t.beginJob(p, a.Job); err != nil { // refuses before anything is written
+	if err := t.beginJobs(c, p, a.Job); err != nil { // refuses before anything is written
 		return nil, err
 	}
 	resp := changed()

@@ -58,6 +58,24 @@ func (f *Filler) Fill(t *catalog.Table, row *rowcodec.Row) error {
 	return nil
 }
 
+// Backfill generates the values that an updated row lacks in columns whose backfill has not ended. It reports whether there were any.
+func (f *Filler) Backfill(t *catalog.Table, row *rowcodec.Row) (changed bool, err error) {
+	for i := range t.Columns {
+		if t.Columns[i].BackfillJob == "" || !row.Values[i].IsNull() {
+			continue
+		}
+		added := t.Columns[i]
+		added.Default = catalog.Default{Kind: added.Backfill}
+		d, err := f.defaultOf(&added)
+		if err != nil {
+			return false, err
+		}
+		row.Put(i, d)
+		changed = true
+	}
+	return changed, nil
+}
+
 // defaultOf computes a column's default. What the text of a definition says fits the column; what is computed is made to.
 func (f *Filler) defaultOf(c *catalog.Column) (datum.Datum, error) {
 	d, err := f.computed(c)

@@ -173,9 +173,11 @@ func (p *planner) addWrite(n int, t *catalog.Table, w *storagev1.TableWrite) err
 	if err != nil {
 		return err
 	}
-	sources, err := publish.Sources(p.tables.Topics(t.ID), t)
-	if err != nil {
-		return err
+	var sources []publish.Source
+	if !w.GetUnpublished() {
+		if sources, err = publish.Sources(p.tables.Topics(t.ID), t); err != nil {
+			return err
+		}
 	}
 	return p.plan.work.Pieces(len(w.GetRows()), func(from, to int) error { return p.addRows(n, t, w, checks, sources, from, to) })
 }
@@ -232,6 +234,14 @@ func (p *planner) complete(it *item, row *rowcodec.Row, src []byte, first int) e
 		it.hidden = it.generated && t.KeyColumn(0).Hidden
 		if err := p.fill.Fill(t, row); err != nil {
 			return err
+		}
+	case storagev1.Operation_OPERATION_UPDATE:
+		changed, err := p.fill.Backfill(t, row)
+		if err != nil {
+			return err
+		}
+		if changed {
+			first = 0
 		}
 	case storagev1.Operation_OPERATION_DELETE:
 		key, err := p.rowKey(t, row, it.ordinal)

@@ -127,13 +127,18 @@ func (a Alteration) addColumn(in *catalogv1.Column) error {
 	if err := checkMissing(c); err != nil {
 		return err
 	}
+	if c.BackfillJob = in.GetBackfillJob(); c.GetBackfillJob() != "" {
+		if c.Backfill = c.GetDefault().GetKind(); !catalog.DefaultKind(c.GetBackfill()).Volatile() {
+			return dberr.New(dberr.InvalidArgument, "Column '%s': only a DEFAULT that generates ids is backfilled", name)
+		}
+	}
 	switch {
 	case !c.GetNotNull(), len(c.GetMissing()) > 0:
 	case c.GetDefault().GetKind() == catalogv1.DefaultKind_DEFAULT_KIND_LITERAL:
 		c.Missing = c.GetDefault().GetLiteral()
 	case a.Job == "":
 		return dberr.New(dberr.Unsupported, "Column '%s': a NOT NULL column without a literal as its DEFAULT needs a query node of this version", name)
-	default: // possible if there are no rows
+	default: // possible if there are no rows, or if they are backfilled
 		c.NotNull, c.NotNullJob, c.NotNullAdded = false, a.Job, true
 	}
 	a.Table.NextColumnId++

@@ -185,6 +185,7 @@ func Settle(p *catalogv1.Table) {
 	p.Checks = slices.DeleteFunc(p.GetChecks(), func(c *catalogv1.Check) bool { return c.GetJob() != "" })
 	for _, c := range p.GetColumns() {
 		c.NotNullJob, c.NotNullType, c.NotNullAdded = "", nil, false
+		c.BackfillJob, c.Backfill = "", 0
 	}
 }
 
@@ -192,6 +193,14 @@ func Settle(p *catalogv1.Table) {
 // job is done; if not, the table is what it was before. What was dropped or made nullable meanwhile does not refer to the job any more: then nothing
 // changes. removed is the id of an index that goes.
 func EndJob(p *catalogv1.Table, job string, done bool) (changed bool, removed uint32) {
+	for _, c := range p.GetColumns() {
+		if c.GetBackfillJob() == job { // the column stays, also if some rows have no value
+			c.BackfillJob, c.Backfill, changed = "", 0, true
+		}
+	}
+	if changed {
+		return true, 0
+	}
 	for i, c := range p.GetColumns() {
 		if c.GetNotNullJob() != job {
 			continue

@@ -49,6 +49,8 @@ type search struct {
 	found   func(owner string, values []datum.Datum) (bool, error)
 	// nulls: only rows with NULL in the only column are found, of which the statistics of segments tell.
 	nulls bool
+	// visit, if set, is given each row that is counted.
+	visit func(tableview.Row) error
 }
 
 // withNull finds the rows that hold NULL in a column.
@@ -130,6 +132,9 @@ func (c *counter) look(row tableview.Row) error {
 		if c.first == nil || bytes.Compare(row.Key, c.first) < 0 {
 			c.first, c.count.Key = bytes.Clone(row.Key), c.keyText(row.Key[row.Partition:])
 		}
+	}
+	if c.visit != nil {
+		return c.visit(row)
 	}
 	return nil
 }

@@ -97,6 +97,9 @@ func (j *Jobs) RunCheck(ctx context.Context, of *catalogv1.Job, p *catalogv1.Job
 
 // count asks each shard that has rows of a table.
 func (j *Jobs) count(ctx context.Context, t *catalog.Table, req *storagev1.CountNullsRequest, p *catalogv1.JobProgress, tell func()) (*storagev1.CountNullsResponse, error) {
+	if err := j.backfill(ctx, t, p, tell); err != nil {
+		return nil, err
+	}
 	_, n := j.node.Catalog.Cluster()
 	shards := partition.Shards(shardmap.Even(n), t)
 	sum := &storagev1.CountNullsResponse{}
