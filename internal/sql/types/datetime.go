@@ -2,6 +2,7 @@ package types
 
 import (
 	"math"
+	"regexp"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -24,6 +25,7 @@ var (
 	Time = define(Definition{
 		ID: "time", Name: "time without time zone", OID: catalog.OIDTime, Category: CategoryDateTime,
 		Kind: datum.KindTime, Column: catalog.Time, Modify: modifyFraction, Fit: fitFraction(catalog.Time),
+		Parse: func(_ Type, text string) (datum.Datum, error) { return parseFields(catalog.Time, text) },
 	})
 	Timestamp = define(Definition{
 		ID: "timestamp", Name: "timestamp without time zone", OID: catalog.OIDTimestamp, Category: CategoryDateTime,
@@ -38,11 +40,27 @@ var (
 	})
 )
 
+// isoFields is the shape of a date, a time or both in ISO 8601, whatever the values of the fields.
+var isoFields = regexp.MustCompile(`^(?:\d{4}-\d\d?-\d\d?(?:[ T]|$))?(?:\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)?$`)
+
+// parseFields tells a field that is out of range, as in February 30, from a text of the wrong shape.
+func parseFields(kind catalog.TypeKind, text string) (datum.Datum, error) {
+	d, err := datum.ParseText(catalog.Type{Kind: kind}, text)
+	needed := "-"
+	if kind == catalog.Time {
+		needed = ":"
+	}
+	if err != nil && strings.Contains(text, needed) && isoFields.MatchString(text) {
+		err = dberr.New(dberr.ValueOutOfRange, "date/time field value out of range: %q", text)
+	}
+	return d, err
+}
+
 // parseWithSpecials also reads the words that stand for a fixed date or timestamp.
 func parseWithSpecials(kind catalog.TypeKind, value func(int64) datum.Datum, infinite int64) func(Type, string) (datum.Datum, error) {
 	specials := map[string]int64{"epoch": 0, "infinity": infinite, "-infinity": -infinite}
 	return func(_ Type, text string) (datum.Datum, error) {
-		d, err := datum.ParseText(catalog.Type{Kind: kind}, text)
+		d, err := parseFields(kind, text)
 		if err != nil {
 			if n, ok := specials[strings.ToLower(strings.TrimSpace(text))]; ok {
 				return value(n), nil

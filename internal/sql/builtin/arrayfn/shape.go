@@ -27,6 +27,10 @@ func init() {
 		builtin.Function{Name: "array_upper", Args: two, Result: types.WideInt4, Eval: length},
 		builtin.Function{Name: "array_lower", Args: two, Result: types.WideInt4, Eval: lower},
 		builtin.Function{Name: "cardinality", Args: one, Result: types.WideInt4, Eval: cardinality},
+		builtin.Function{Name: "length", Args: one, Result: types.WideInt4,
+			Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+				return datum.Int(int64(args[0].Len())), nil
+			}},
 		builtin.Function{Name: "subscript", Args: two, Result: element, Eval: subscript},
 		builtin.Function{Name: "slice", Args: builtin.Args(array, types.Int8, types.Int8), Result: array, Eval: slice},
 	)

@@ -32,6 +32,11 @@ func init() {
 		fromEnv("current_role", func(e *builtin.Env) string { return e.Identity.Role.String() }),
 		fromEnv("current_schema", func(e *builtin.Env) string { return e.Namespace }),
 	)
+	// Released versions compare and combine UUIDs with text, such as the results of uuid_v7 and current_user_id.
+	builtin.RegisterCasts(builtin.Cast{From: types.Text, To: types.UUID, Context: builtin.Implicit,
+		Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+			return types.UUID.Parse(args[0].AsText())
+		}})
 }
 
 func fromEnv(name string, value func(e *builtin.Env) string, aliases ...string) builtin.Function {

@@ -23,7 +23,6 @@ func init() {
 			builtin.Cast{From: t, To: date, Context: builtin.Assignment, Eval: timestampToDate, Engine: "CAST($1 AS DATE)"},
 			builtin.Cast{From: t, To: clock, Context: builtin.Assignment, Eval: timestampToTime},
 		)
-		declare("date", date, timestampToDate, t)
 	}
 	builtin.Register(
 		builtin.Function{Name: "now", Aliases: []string{"current_timestamp", "transaction_timestamp", "statement_timestamp"},

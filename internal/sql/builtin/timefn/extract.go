@@ -23,9 +23,7 @@ func init() {
 		declare("epoch_ms", bigint, sinceEpoch(1000), t)
 		declare("epoch_us", bigint, sinceEpoch(1), t)
 		for _, name := range []string{"year", "quarter", "month", "week", "day", "dayofweek", "dayofyear", "hour", "minute"} {
-			if f := fields[name]; f.us != 0 || !t.Is(clock) && (!t.Is(interval) || f.ofInterval != nil) {
-				declare(name, bigint, shorthand(name), t)
-			}
+			declare(name, bigint, shorthand(name), t)
 		}
 		if !t.Is(clock) {
 			declare("isfinite", types.Bool, isFinite, t)
@@ -114,11 +112,14 @@ func (f *Field) Extract(d datum.Datum) (value datum.Datum, ok bool) {
 	return datum.Null, false
 }
 
-// shorthand reads a field that the declared type is known to have.
+// shorthand reads the field that the function is named after.
 func shorthand(name string) body {
 	f := fields[name]
-	return func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-		d, _ := f.Extract(args[0])
+	return func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+		d, ok := f.Extract(args[0])
+		if !ok {
+			return datum.Null, unsupportedUnit(datum.Text(name), c.Args[0])
+		}
 		return d, nil
 	}
 }

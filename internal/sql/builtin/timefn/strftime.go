@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -124,9 +125,11 @@ type timeParser struct {
 	rest string
 	// values are the numbers read so far, by specifier. f is in microseconds and z in minutes east of UTC.
 	values map[byte]int64
+	// zone is the name that %Z has read.
+	zone string
 }
 
-func strptime(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+func strptime(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	tokens, err := tokenize(args[1].AsText())
 	if err != nil {
 		return datum.Null, err
@@ -145,7 +148,11 @@ func strptime(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	if half, twelveHours := v['p']; twelveHours {
 		v['H'] = v['H']%12 + 12*half
 	}
-	return datum.Timestamp(days*usPerDay + v['H']*usPerHour + (v['M']-v['z'])*usPerMinute + v['S']*usPerSecond + v['f']), nil
+	at := datum.Timestamp(days*usPerDay + v['H']*usPerHour + (v['M']-v['z'])*usPerMinute + v['S']*usPerSecond + v['f'])
+	if p.zone == "" {
+		return at, nil
+	}
+	return fromLocalTime(c, []datum.Datum{datum.Text(p.zone), at})
 }
 
 func mismatch(args []datum.Datum) error {
@@ -188,7 +195,9 @@ func (p *timeParser) read(t token) bool {
 	case t.letter == 'z':
 		return p.readOffset()
 	case t.letter == 'Z':
-		return p.accept("UTC") || p.accept("GMT") || p.accept("Z")
+		after := strings.TrimLeftFunc(p.rest, func(r rune) bool { return unicode.IsLetter(r) || r == '/' || r == '_' })
+		p.zone, p.rest = p.rest[:len(p.rest)-len(after)], after
+		return p.zone != ""
 	}
 	return p.readNumber(t.letter)
 }

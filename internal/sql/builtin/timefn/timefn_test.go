@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin/calltest"
 )
 
@@ -100,6 +101,7 @@ func TestTemplates(t *testing.T) {
 		calltest.C("strftime", "timestamptz:2024-05-06 07:08:09.123456", "text:%a %-d %B %y %I%p %g %j %U %W %c %%c", "Mon 6 May 24 07AM 123 127 18 19 2024-05-06 07:08:09 %c"),
 		calltest.C("strftime", "timestamptz:2024-05-06", "text:%F", "error: unrecognized specifier %F"),
 		calltest.C("strptime", "text:6 May 24 7:08 pm +02", "text:%d %b %y %I:%M %p %z", "2024-05-06 17:08:00"),
+		calltest.C("strptime", "text:2024-01-05 10 Europe/Berlin", "text:%x %H %Z", "2024-01-05 09:00:00"),
 		calltest.C("strptime", "text:1.5", "text:%S.%f", "1900-01-01 00:00:01.5"),
 		calltest.C("strptime", "text:2023-02-29", "text:%x", "error: could not parse"),
 	)
@@ -115,7 +117,7 @@ func FuzzStrptimeReadsStrftime(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			read, err := strptime(nil, []datum.Datum{written, datum.Text(format)})
+			read, err := strptime(&builtin.Call{}, []datum.Datum{written, datum.Text(format)})
 			if format != anyFormat && (err != nil || read != at) {
 				t.Fatalf("%q in the format %q was read as %d, %v", written.AsText(), format, read.AsInt(), err)
 			}

@@ -169,8 +169,13 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err = b.cast(e, to)
-	return e, b.located(err, ast.Location(c.GetArg()))
+	if e, err = b.cast(e, to); err != nil {
+		return nil, b.located(err, ast.Location(c.GetArg()))
+	}
+	if to = e.Type; to.Padded || to.DateTime { // released versions show the padding and the name DATETIME for columns only
+		to.Modifier = types.Modifier{}
+	}
+	return relabel(e, to), nil
 }
 
 func (b *binder) typeName(n *pg.TypeName) (types.Type, error) {

@@ -67,7 +67,7 @@ func (b *binder) dispatch(s *scope, n *pg.Node) (*tree.Expr, error) {
 	case *pg.Node_AIndirection:
 		return b.indirection(s, e.AIndirection.GetArg(), e.AIndirection.GetIndirection())
 	case *pg.Node_SqlvalueFunction:
-		return b.call(ast.ResultName(n))
+		return b.valueFunction(n)
 	case *pg.Node_CollateClause:
 		return b.collate(s, e.CollateClause)
 	}

@@ -113,3 +113,17 @@ func (b *binder) movingTime(word string, to types.Type) (*tree.Expr, error) {
 	}
 	return b.cast(e, to)
 }
+
+// valueFunction binds a keyword such as CURRENT_DATE, which may have a precision: CURRENT_TIMESTAMP(3).
+func (b *binder) valueFunction(n *pg.Node) (*tree.Expr, error) {
+	e, err := b.call(ast.ResultName(n))
+	digits := int(n.GetSqlvalueFunction().GetTypmod())
+	if err != nil || digits < 0 {
+		return e, err
+	}
+	to, _, err := types.Named(string(e.Type.ID), []int{digits})
+	if err != nil {
+		return nil, err
+	}
+	return b.fit(e, to)
+}
