@@ -14,9 +14,10 @@ import (
 // and package regexp cannot be interrupted, so a long search reads its text through a reader that can fail.
 
 const (
-	// patternBytesMax, wideClassesMax and instructionsMax keep the compilation of a pattern short.
+	// These limits keep the compilation of a pattern short. A category is a Unicode class; \w has two.
 	patternBytesMax = 64 << 10
-	wideClassesMax  = 256
+	categoriesMax   = 512
+	wideRangesMax   = 32
 	instructionsMax = 200_000
 	// instructionBytes is the memory of one instruction with the state of its thread, and groupBytes what each group
 	// adds to that.
@@ -39,8 +40,16 @@ type Matcher struct {
 	resumed *regexp.Regexp
 }
 
-// wideClass finds the character classes that take long to compile: Unicode categories, and ranges beyond ASCII.
-var wideClass = regexp.MustCompile(`\\[pP]|-(?:\\x\{|[^\x00-\x7f])`)
+// wideRange finds a range of characters that ends beyond ASCII. To ignore case, the parser visits all its characters.
+var wideRange = regexp.MustCompile(`-(?:\\x\{|[^\x00-\x7f])`)
+
+// slowToParse reports whether a translated pattern has too many large character classes.
+func slowToParse(source string) bool {
+	return strings.Count(source, `\p`)+strings.Count(source, `\P`) > categoriesMax ||
+		ignoresCase.MatchString(source) && len(wideRange.FindAllStringIndex(source, wideRangesMax+1)) > wideRangesMax
+}
+
+var ignoresCase = regexp.MustCompile(`\(\?[a-zU]*i`)
 
 func tooComplex() error {
 	return dberr.New(dberr.LimitExceeded, "the regular expression is too complex; use a shorter pattern with fewer repetitions")
@@ -55,7 +64,7 @@ func NewMatcher(pattern, flags string, reserve func(bytes int) error) (*Matcher,
 	if err != nil {
 		return nil, err
 	}
-	if len(source) > wideClassesMax && len(wideClass.FindAllStringIndex(source, wideClassesMax+1)) > wideClassesMax {
+	if slowToParse(source) {
 		return nil, tooComplex()
 	}
 	parsed, err := syntax.Parse(source, syntax.Perl)

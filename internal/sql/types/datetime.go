@@ -40,11 +40,24 @@ var (
 	})
 )
 
+// timeTextMax bounds the text of a date, time or interval, because their parsers split it into words first.
+const timeTextMax = 1024
+
+func checkTimeText(typeName, text string) error {
+	if len(strings.TrimSpace(text)) > timeTextMax {
+		return dberr.New(dberr.InvalidArgument, "invalid %s: the text is longer than %d bytes", typeName, timeTextMax)
+	}
+	return nil
+}
+
 // isoFields is the shape of a date, a time or both in ISO 8601, whatever the values of the fields.
 var isoFields = regexp.MustCompile(`^(?:\d{4}-\d\d?-\d\d?(?:[ T]|$))?(?:\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)?$`)
 
 // parseFields tells a field that is out of range, as in February 30, from a text of the wrong shape.
 func parseFields(kind catalog.TypeKind, text string) (datum.Datum, error) {
+	if err := checkTimeText(kind.Name(), text); err != nil {
+		return datum.Null, err
+	}
 	d, err := datum.ParseText(catalog.Type{Kind: kind}, text)
 	needed := "-"
 	if kind == catalog.Time {

@@ -1,6 +1,7 @@
 package types
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -19,6 +20,8 @@ func TestDateAndTimeInput(t *testing.T) {
 		{"date", nil, "2023-02-29", "22008"},
 		{"time", nil, "25:00", "22008"},
 		{"date", nil, "10:00", "22007"},
+		{"interval", nil, strings.Repeat("1 d ", timeTextMax), "22007"},
+		{"date", nil, strings.Repeat("a ", timeTextMax), "22007"},
 		{"timestamp", nil, "soon", "22007"},
 	} {
 		typ, _, err := Named(c.name, c.params)

@@ -10,8 +10,13 @@ import (
 // Interval is interval. It is no column type, so results carry it as text.
 var Interval = define(Definition{
 	ID: "interval", Name: "interval", OID: catalog.OIDInterval, Category: CategoryTimespan, Preferred: true,
-	Kind:  datum.KindInterval,
-	Parse: func(_ Type, text string) (datum.Datum, error) { return datum.ParseInterval(text) },
+	Kind: datum.KindInterval,
+	Parse: func(_ Type, text string) (datum.Datum, error) {
+		if err := checkTimeText("INTERVAL", text); err != nil {
+			return datum.Null, err
+		}
+		return datum.ParseInterval(text)
+	},
 	AppendKey: func(dst []byte, _ Type, d datum.Datum) []byte {
 		months, days, us := d.AsInterval()
 		whole, rest := datum.SplitTimestamp(us)

@@ -79,6 +79,8 @@ func TestPatterns(t *testing.T) {
 		calltest.C("!~~*", "text:ÖL", "text:öl", "false"),
 		calltest.C("like_escape", `text:a!%\!!`, "text:!", `a\%\\\!`),
 		calltest.C("~*", "text:ÖL", "text:^öl$", "true"),
+		calltest.C("~*", "text:a", "text:"+strings.Repeat("[B-𞥂]", 33), "error: too complex"),
+		calltest.C("~", "text:a", "text:"+strings.Repeat(`\w`, 257), "error: too complex"),
 		calltest.C("~", "text:a", "text:(", "error: invalid regular expression"),
 		calltest.C("substring", "text:foobar", "text:o(.)b", "o"),
 		calltest.C("substring", "text:foobar", `text:%#"o_b#"%`, "text:#", "oob"),
