@@ -35,7 +35,8 @@ var (
 	TimestampTZ = define(Definition{
 		ID: "timestamptz", Name: "timestamp with time zone", Spellings: []string{"datetime"}, OID: catalog.OIDTimestampTZ,
 		Category: CategoryDateTime, Preferred: true,
-		Kind: datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
+		Merge: func(a, b Type) Modifier { return Modifier{DateTime: a.DateTime || b.DateTime} },
+		Kind:  datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
 		Parse: parseWithSpecials(catalog.Timestamp, datum.Timestamp, InfiniteTimestamp), AppendJSON: appendTimestampJSON,
 	})
 )

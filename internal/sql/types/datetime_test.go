@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
@@ -39,5 +40,12 @@ func TestDateAndTimeInput(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%q as %s%v: got %s, want %s", c.text, c.name, c.params, got, c.want)
 		}
+	}
+}
+
+func TestDateTimeSurvivesAMerge(t *testing.T) {
+	dateTime := OfColumn(&catalog.Column{Type: catalog.Type{Kind: catalog.DateTime}})
+	if !TimestampTZ.Merge(dateTime).DateTime || !dateTime.Merge(TimestampTZ).DateTime || TimestampTZ.Merge(TimestampTZ).DateTime {
+		t.Error("the common type must be a DATETIME exactly if one of the types is")
 	}
 }
