@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
@@ -45,7 +46,10 @@ func Open(t testing.TB, tables ...*catalog.Table) *Node {
 		table.Namespace, table.Kind, table.SchemaVersion = "app", catalog.UserTable, 1
 		n.Catalog[table.ID], n.Model[table.ID] = table.Index(), map[string]Row{}
 	}
-	n.Node = tiertest.Open(t, shardtest.Options{Tables: n.Catalog})
+	n.Node = tiertest.Open(t, shardtest.Options{Tables: n.Catalog, TuneHot: func(o *pebble.Options) {
+		o.MemTableSize, o.CacheSize = 64<<20, 512<<20 // as on a server, for benchmarks
+		o.Levels[0].FilterPolicy = bloom.FilterPolicy(10)
+	}})
 	return n
 }
 

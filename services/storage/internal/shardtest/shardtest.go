@@ -131,6 +131,8 @@ type Options struct {
 	HotLogger pebble.Logger
 	ReadIndex func(context.Context) (uint64, error)
 	Number    uint16 // of the node in _seq; zero means 1
+	// TuneHot may change the options of the hot store.
+	TuneHot func(*pebble.Options)
 	// Observe is told what the shard has applied.
 	Observe func(*shard.Shard, *entry.Batch)
 }
@@ -183,8 +185,12 @@ func Open(t testing.TB, opt Options) *Node {
 	}
 	var err error
 	path := func(name string) string { return opt.FS.PathJoin(opt.Dir, name) }
-	n.Hot, err = pebble.Open(path("hot"), &pebble.Options{FS: opt.FS, DisableWAL: true, Logger: opt.HotLogger,
-		MemTableSize: 1 << 20, FormatMajorVersion: pebble.FormatValueSeparation})
+	hot := &pebble.Options{FS: opt.FS, DisableWAL: true, Logger: opt.HotLogger,
+		MemTableSize: 1 << 20, FormatMajorVersion: pebble.FormatValueSeparation}
+	if opt.TuneHot != nil {
+		opt.TuneHot(hot)
+	}
+	n.Hot, err = pebble.Open(path("hot"), hot)
 	check(err)
 	n.Log, err = raftlog.Open(path("raft"), raftlog.Options{FS: opt.FS, Logger: Quiet{}})
 	check(err)
