@@ -38,6 +38,7 @@ const (
 	defaultPruneInterval = 10 * time.Minute
 	defaultStreamBytes   = 256 << 20
 	defaultPlanCache     = 64 << 20
+	defaultRowCache      = 64 << 20
 	defaultRole          = "storage"
 	defaultReplication   = 3
 	defaultExpect        = 1
@@ -147,6 +148,7 @@ type Config struct {
 	AccountMemoryBytes    int64           `toml:"account_memory_bytes" doc:"memory that the running statements of one account may use on a storage node; 0 means twice storage.statement_memory_bytes"`
 	StatementsMemoryBytes int64           `toml:"statements_memory_bytes" doc:"memory that all running statements may use on a storage node; 0 means twice storage.account_memory_bytes"`
 	PlanCacheBytes        int64           `toml:"plan_cache_bytes" doc:"size of the cache of compiled query plans on a storage node"`
+	RowCacheBytes         int64           `toml:"row_cache_bytes" doc:"size of the cache of rows that queries have recently read from the hot store; a negative value or less than 2 MiB disables it"`
 	UserRetention         string          `toml:"user_retention" doc:"how long a dropped user can be restored before the user's data is erased; a duration of 0s or more"`
 	AuditRetention        config.Duration `toml:"audit_retention" doc:"how long audit log records are kept"`
 	AuditRecordsMax       uint64          `toml:"audit_records_max" doc:"maximum number of records in each of the two audit logs (admin and access); a record takes about 400 bytes"`
@@ -288,7 +290,7 @@ func (c *Config) limitStatements() error {
 	c.StatementMemoryBytes = cmp.Or(c.StatementMemoryBytes, min(max(machine.Memory()/statementShare, statementBytesLeast), statementBytesMost))
 	c.AccountMemoryBytes = cmp.Or(c.AccountMemoryBytes, 2*c.StatementMemoryBytes)
 	c.StatementsMemoryBytes = cmp.Or(c.StatementsMemoryBytes, 2*c.AccountMemoryBytes)
-	c.PlanCacheBytes = cmp.Or(c.PlanCacheBytes, defaultPlanCache)
+	c.PlanCacheBytes, c.RowCacheBytes = cmp.Or(c.PlanCacheBytes, defaultPlanCache), cmp.Or(c.RowCacheBytes, defaultRowCache)
 	if min(c.StatementMemoryBytes, c.AccountMemoryBytes, c.StatementsMemoryBytes, c.PlanCacheBytes) < 0 {
 		return dberr.New(dberr.InvalidArgument, "storage.statement_memory_bytes = %d, account_memory_bytes = %d, statements_memory_bytes = %d, plan_cache_bytes = %d: none may be negative",
 			c.StatementMemoryBytes, c.AccountMemoryBytes, c.StatementsMemoryBytes, c.PlanCacheBytes)

@@ -39,6 +39,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/raftgroup"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/raftlog"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/replica"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/shard"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
@@ -284,7 +285,7 @@ func (s *Storage) makeReads() error {
 	}
 	s.reads = fragment.NewServer(fragment.Config{Shards: s.replicas, Scans: scans, Cold: s.cold, Long: s.long, Logger: s.cfg.Logger,
 		Memory:     budget.Limits{Statement: s.cfg.StatementMemoryBytes, Account: s.cfg.AccountMemoryBytes, Server: s.cfg.StatementsMemoryBytes},
-		CacheBytes: s.cfg.PlanCacheBytes})
+		CacheBytes: s.cfg.PlanCacheBytes, Rows: rowcache.New(s.cfg.RowCacheBytes)})
 	s.metrics.long = append(s.metrics.long, s.reads.Metrics()...)
 	return nil
 }

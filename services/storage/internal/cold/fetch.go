@@ -30,6 +30,8 @@ type Fetcher struct {
 	rows  *segment.Rows
 	// last is the row of that group that was found last.
 	last int
+	// memory has the row that was returned last, which is valid until the next call.
+	memory []byte
 }
 
 // Fetch returns the version that a key has at a position; found is false when no segment has it.
@@ -137,7 +139,8 @@ func (f *Fetcher) version(key []byte, least, greatest uint64) (v keycodec.Versio
 	if at, _, err := f.rows.Seq(i); err != nil || at < least || at > greatest {
 		return v, false, err
 	}
-	v, err = f.rows.Version(i)
+	v, err = f.rows.VersionIn(f.memory[:0], i)
+	f.memory = v.Row
 	return v, err == nil, err
 }
 

@@ -112,7 +112,7 @@ func (c *Cursor) offer(rows *segment.Rows, i int, key []byte) error {
 	if err != nil {
 		return err
 	}
-	if hot, err := c.lookup.hot(c, key, false, &c.row.version); hot || err != nil {
+	if hot, err := c.lookup.hot(c, key, 0, &c.row.version); hot || err != nil {
 		return err
 	}
 	if _, newer, err := c.fetcher().Newest(c.partition.view.coldContext(), key, version.Seq); newer || err != nil {

@@ -12,17 +12,21 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 )
 
-// missedStepsMax bounds the pause after steps that found another row: at least every 32nd lookup tries a step.
-const missedStepsMax = 7
+const (
+	// missedStepsMax bounds the pause after steps that found another row: at least every 32nd seek is followed by a step.
+	missedStepsMax = 7
+	// cachedLookupsMax is how many lookups of an execution may add to the row cache, so that no long one displaces it.
+	cachedLookupsMax = 1024
+)
 
 // lookup has the cursor's iterator over hot rows and its open row group.
 type lookup struct {
 	it *pebble.Iterator
 	// whole says that the bounds of it are those of the partition, and placed that it can step from its row.
 	whole, placed bool
-	// key has the partition's prefix.
-	key []byte
-	// missedSteps counts the steps in a row that found another row. The next pause lookups try none. Both outlive an
+	// key has the partition's prefix. cached is the memory of a value from the row cache.
+	key, cached []byte
+	// missedSteps counts the steps in a row that found another row. The next pause seeks prepare none. Both outlive an
 	// execution, because they describe the data.
 	missedSteps, pause int
 	// count is the number of lookups in this execution. several says that the previous execution had more than one.
@@ -51,7 +55,7 @@ func (c *Cursor) fetch(key []byte, seq uint64) (found bool, err error) {
 			return found, err
 		}
 	}
-	if found, err = c.lookup.hot(c, key, seq != 0 || !segments, &r.version); err != nil {
+	if found, err = c.lookup.hot(c, key, seq, &r.version); err != nil {
 		return false, err
 	}
 	if seq != 0 && (!found || r.version.Seq != seq) {
@@ -78,32 +82,49 @@ func (c *Cursor) fetcher() *cold.Fetcher {
 	return &c.lookup.cold
 }
 
-// hot reads a row of the hot store. dense says that the search will not meet a long run of removed rows.
-func (l *lookup) hot(c *Cursor, key []byte, dense bool, v *keycodec.Version) (found bool, err error) {
+// hot reads a row of the hot store. seq is as for fetch.
+func (l *lookup) hot(c *Cursor, key []byte, seq uint64, v *keycodec.Version) (found bool, err error) {
 	p := c.partition
-	if !l.whole {
-		if _, err := l.iterator(p); err != nil {
-			return false, err
-		}
-		p.view.bound(l.it, p.prefix)
-		l.whole = true
-	}
 	l.count++
 	l.key = append(append(l.key[:0], p.prefix...), key...)
-	if !l.step() {
-		if err := c.env.Work(seekWork); err != nil {
-			return false, err
-		}
-		if !l.seek(dense) {
-			return false, failed(l.it.Error())
-		}
+	var value []byte
+	if l.step() {
+		value, err = l.it.ValueAndErr()
+	} else if l.cached, found = p.view.cache.Get(l.cached[:0], l.key, p.view.shards[p.shard].stamp, seq); found {
+		value = l.cached
+	} else {
+		value, err = l.search(c, seq != 0 || len(p.segments.entries) == 0)
 	}
-	value, err := l.it.ValueAndErr()
-	if err != nil {
+	if len(value) == 0 || err != nil {
 		return false, failed(err)
 	}
 	*v, err = keycodec.DecodeVersion(value)
 	return err == nil, err
+}
+
+// search seeks the key and caches its value, which is empty if there is none. dense says that the seek will not meet a
+// long run of removed rows.
+func (l *lookup) search(c *Cursor, dense bool) (value []byte, err error) {
+	p := c.partition
+	if !l.whole {
+		if _, err := l.iterator(p); err != nil {
+			return nil, err
+		}
+		p.view.bound(l.it, p.prefix)
+		l.whole = true
+	}
+	if l.seek(dense) {
+		value, err = l.it.ValueAndErr()
+	} else {
+		err = l.it.Error()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if l.count <= cachedLookupsMax {
+		p.view.cache.Put(l.key, value, p.view.shards[p.shard].stamp)
+	}
+	return value, c.env.Work(seekWork)
 }
 
 // step reaches the key if it is that of the current row or of a neighbour. A step costs a tenth of a seek, and many
@@ -124,7 +145,7 @@ func (l *lookup) step() bool {
 		l.missedSteps = 0
 		return true
 	}
-	l.missedSteps = min(l.missedSteps+1, missedStepsMax)
+	l.placed, l.missedSteps = false, min(l.missedSteps+1, missedStepsMax)
 	l.pause = 1 << l.missedSteps >> 2
 	return false
 }

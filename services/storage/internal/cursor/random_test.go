@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/readtest"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 )
 
 var seeds = flag.Int("seeds", 10, "number of random tables")
@@ -388,7 +389,7 @@ func TestCursorsAgreeWithBruteForce(t *testing.T) {
 			}
 			g := newGenerator(seed, size)
 			node := readtest.Open(t, g.table)
-			view := cursor.NewView(node, node.Cold, 1)
+			view := cursor.NewView(node, node.Cold, rowcache.New(2<<20), 1)
 			cursors := make([]rowexec.Cursor, scans)
 			nodes := make([]*tree.Node, scans)
 			for i := range nodes {

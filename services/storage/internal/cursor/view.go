@@ -20,6 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/changelog"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/storeread"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
 )
@@ -58,6 +59,7 @@ type View struct {
 
 	node    Shards
 	cold    *cold.Readers
+	cache   *rowcache.Cache
 	options Options
 	ctx     context.Context
 	// coldCtx is ctx with the limit ColdWithin. It is made when a segment is first read.
@@ -81,13 +83,14 @@ type shardState struct {
 	// was taken, so that everything read at this count is also true of the snapshot.
 	changes uint64
 	settled bool
+	stamp   rowcache.Stamp
 	// position is zero until it was read.
 	position uint64
 }
 
-// NewView makes a closed view of so many partitions.
-func NewView(node Shards, readers *cold.Readers, partitions int) *View {
-	v := &View{node: node, cold: readers, Partitions: make([]Partition, partitions)}
+// NewView makes a closed view of so many partitions. cache may be nil.
+func NewView(node Shards, readers *cold.Readers, cache *rowcache.Cache, partitions int) *View {
+	v := &View{node: node, cold: readers, cache: cache, Partitions: make([]Partition, partitions)}
 	for i := range v.Partitions {
 		v.Partitions[i].view = v
 	}
@@ -110,7 +113,7 @@ func (v *View) Open(ctx context.Context, options Options) error {
 		if err != nil {
 			return v.refused(s.id, err)
 		}
-		s.changes = v.node.SegmentChanges(s.id)
+		s.changes, s.stamp = v.node.SegmentChanges(s.id), storeread.StampOf(reader)
 		v.readers, v.roots = append(v.readers, reader), append(v.roots, nil)
 	}
 	if err := storeread.OpenTogether(ctx, v.readers, v.roots); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/storeread"
 )
 
@@ -135,6 +136,15 @@ func (b *Batch) step() {
 
 // InSteps says that Commit makes parts of the batch visible before the whole. Nothing may be added to it, and readers have to be kept from the store meanwhile.
 func (b *Batch) InSteps() bool { return len(b.steps) > 0 }
+
+// Note tells the row cache which rows Commit is about to change. A large write invalidates all of them, which costs less.
+func (b *Batch) Note(w *rowcache.Writes) {
+	if b.InSteps() {
+		w.NoteAll()
+	} else {
+		w.Note(b.batch)
+	}
+}
 
 // Bytes is the size of the batch.
 func (b *Batch) Bytes() int {

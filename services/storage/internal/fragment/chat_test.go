@@ -17,6 +17,7 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/fragment"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/readtest"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 )
 
@@ -101,7 +102,7 @@ func (c *chat) server(t testing.TB, cfg fragment.Config) *fragment.Server {
 	scans, err := scan.NewServer(c, scan.Config{Cold: c.Cold})
 	check(t, err)
 	cfg.Shards, cfg.Scans, cfg.Cold, cfg.Logger = c, scans, c.Cold, slog.New(slog.DiscardHandler)
-	if cfg.CacheBytes == 0 {
+	if cfg.Rows = rowcache.New(64 << 20); cfg.CacheBytes == 0 {
 		cfg.CacheBytes = 64 << 20
 	}
 	return fragment.NewServer(cfg)

@@ -29,6 +29,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/result"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 )
 
@@ -38,6 +39,8 @@ type Config struct {
 	// Scans authorizes tables, and serves the Flight calls that are not plans.
 	Scans *scan.Server
 	Cold  *cold.Readers
+	// Rows may be nil.
+	Rows *rowcache.Cache
 	// Long has the turns of streamed plans. If it is nil, none wait.
 	Long *longwork.Queue
 	// Memory limits running plans, and CacheBytes the compiled ones.
@@ -71,11 +74,16 @@ func (s *Server) Metrics() []prometheus.Collector {
 			"Memory that running statements hold on this node. The limit is storage.statements_memory_bytes.", s.memory.Used),
 		gauge("kalamdb_storage_plan_cache_bytes",
 			"Estimated size of the cached query plans. The limit is storage.plan_cache_bytes.", s.cache.size),
+		gauge("kalamdb_storage_row_cache_bytes",
+			"Size of the cache of recently read rows. The limit is storage.row_cache_bytes.", s.cfg.Rows.Bytes),
 	}
 }
 
-// Forget empties the cache. Constants and idle buffers may hold values of a user who has been erased.
-func (s *Server) Forget() { s.cache.clear() }
+// Forget empties the caches. Rows, constants and idle buffers may hold values of a user who has been erased.
+func (s *Server) Forget() {
+	s.cache.clear()
+	s.cfg.Rows.Clear()
+}
 
 // execution is a compiled plan with its own state. It serves one request at a time.
 type execution struct {
@@ -149,7 +157,7 @@ func (s *Server) execution(req *storagev1.PlanRequest) (_ *execution, err error)
 			return nil, err
 		}
 	}
-	x = &execution{compiled: p, view: cursor.NewView(s.cfg.Shards, s.cfg.Cold, len(p.plan.Tables))}
+	x = &execution{compiled: p, view: cursor.NewView(s.cfg.Shards, s.cfg.Cold, s.cfg.Rows, len(p.plan.Tables))}
 	x.short.checkpoint = x.short.check
 	if x.rows, err = rowexec.New(p.plan, x.view); err != nil {
 		return nil, err

@@ -116,6 +116,14 @@ func PrunedKey(shard uint32) []byte { return shardPrefix(nil, spacePruned, shard
 // RowPrefix starts the rows of all tables of the shard.
 func RowPrefix(shard uint32) []byte { return shardPrefix(nil, spaceRow, shard) }
 
+// IsRowKey reports whether a key is that of a row.
+func IsRowKey(k []byte) bool { return len(k) > 0 && k[0] == spaceRow }
+
+// SpansRows reports whether a range of keys can hold a row.
+func SpansRows(start, end []byte) bool {
+	return (len(start) == 0 || start[0] <= spaceRow) && len(end) > 0 && end[0] >= spaceRow
+}
+
 // UniquePrefix starts the unique index entries of all tables of the shard.
 func UniquePrefix(shard uint32) []byte { return shardPrefix(nil, spaceUnique, shard) }
 

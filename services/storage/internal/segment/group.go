@@ -1,11 +1,13 @@
 package segment
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,6 +23,44 @@ type Group struct {
 
 	mu      sync.Mutex
 	columns []columnPages
+
+	// keys is made once searches has reached searchesBeforeIndex.
+	searches atomic.Int64
+	keys     atomic.Pointer[keyIndex]
+}
+
+// searchesBeforeIndex is how many searches of a row group cost about as much as encoding all of its keys.
+const searchesBeforeIndex = 64
+
+// keyIndex has the encoded keys of a row group, so that a search need not encode each key that it compares.
+type keyIndex struct {
+	// Key i is bytes[starts[i]:starts[i+1]].
+	bytes  []byte
+	starts []uint32
+}
+
+func (k *keyIndex) at(i int) []byte { return k.bytes[k.starts[i]:k.starts[i+1]:k.starts[i+1]] }
+
+func (k *keyIndex) lowerBound(key []byte) int {
+	return sort.Search(len(k.starts)-1, func(i int) bool { return bytes.Compare(k.at(i), key) >= 0 })
+}
+
+// indexKeys sets r.keys, unless a key cannot be read.
+func (r *Rows) indexKeys() {
+	if r.keys = r.group.keys.Load(); r.keys != nil {
+		return
+	}
+	index := &keyIndex{starts: make([]uint32, 1, r.Len()+1)}
+	for i := range r.Len() {
+		var err error
+		if index.bytes, err = r.appendKey(index.bytes, i); err != nil {
+			return
+		}
+		index.starts = append(index.starts, uint32(len(index.bytes)))
+	}
+	if r.keys = index; r.group.keys.CompareAndSwap(nil, index) {
+		r.from.Read(r.group, cap(index.bytes)+4*cap(index.starts))
+	}
 }
 
 // columnPages are the pages of a column, nil as long as they were not read.

@@ -45,6 +45,8 @@ type Rows struct {
 	// probe is the key that was compared last. keysInMemory is set once all pages of the key were found in memory.
 	probe        []byte
 	keysInMemory bool
+	// keys is nil until the group has been searched often.
+	keys *keyIndex
 	// err is why a value is missing.
 	err error
 }
@@ -71,7 +73,7 @@ const (
 // Rows reads columns of a row group for table t: the columns with the ids given, nil for all. The others are NULL. The versions have t's
 // schema version, as their rows are encoded anew for it.
 func (g *Group) Rows(ctx context.Context, from Pages, t *catalog.Table, columnIDs []uint32) (*Rows, error) {
-	r := &Rows{ctx: ctx, group: g, from: from, table: t, key: make([]datum.Datum, len(t.Key())), row: rowcodec.NewRow(t)}
+	r := &Rows{ctx: ctx, group: g, from: from, table: t, key: make([]datum.Datum, len(t.Key())), row: rowcodec.NewRow(t), keys: g.keys.Load()}
 	r.cells.rows = r
 	r.columns = make([]cell, 0, len(t.Key())+2+len(columnIDs))
 	for n := range t.Key() {
@@ -210,6 +212,9 @@ func (r *Rows) appendKey(to []byte, i int) ([]byte, error) {
 
 // Key is the key of a row, in memory that is not used again.
 func (r *Rows) Key(i int) ([]byte, error) {
+	if r.keys != nil {
+		return r.keys.at(i), nil
+	}
 	key, err := r.appendKey(r.room(), i)
 	return r.took(key), err
 }
@@ -248,7 +253,14 @@ func (r *Rows) Seq(i int) (seq uint64, deleted bool, err error) {
 }
 
 // Version is a row, in memory that is not used again.
-func (r *Rows) Version(i int) (v keycodec.Version, err error) {
+func (r *Rows) Version(i int) (keycodec.Version, error) {
+	v, err := r.VersionIn(r.room(), i)
+	v.Row = r.took(v.Row)
+	return v, err
+}
+
+// VersionIn is Version with the row appended to dst.
+func (r *Rows) VersionIn(dst []byte, i int) (v keycodec.Version, err error) {
 	v.SchemaVersion = r.table.SchemaVersion
 	if v.Seq, v.Deleted, err = r.Seq(i); err != nil {
 		return v, err
@@ -267,18 +279,27 @@ func (r *Rows) Version(i int) (v keycodec.Version, err error) {
 	if r.err != nil {
 		return v, r.err
 	}
-	v.Row = r.took(rowcodec.Append(r.room(), r.table, &r.row))
+	v.Row = rowcodec.Append(dst, r.table, &r.row)
 	return v, nil
 }
 
 // LowerBound is the first row whose key is not below key.
 func (r *Rows) LowerBound(key []byte) (int, error) {
+	if r.keys == nil && r.group.searches.Add(1) >= searchesBeforeIndex {
+		r.indexKeys()
+	}
+	if r.keys != nil {
+		return r.keys.lowerBound(key), nil
+	}
 	n := sort.Search(r.Len(), func(i int) bool { return r.compare(i, key) >= 0 })
 	return n, r.err
 }
 
 // compare compares the key of a row with a key. It returns 0 after an error, which r.err then has.
 func (r *Rows) compare(i int, key []byte) int {
+	if r.keys != nil {
+		return bytes.Compare(r.keys.at(i), key)
+	}
 	probe, err := r.appendKey(r.probe[:0], i)
 	if err != nil {
 		return 0
@@ -305,7 +326,7 @@ func (r *Rows) Find(key []byte, near int) (i int, ok bool, err error) {
 
 // KeysInMemory reports whether a key can be looked for without the file.
 func (r *Rows) KeysInMemory() bool {
-	r.keysInMemory = r.keysInMemory || r.group.KeysInMemory(r.table)
+	r.keysInMemory = r.keysInMemory || r.keys != nil || r.group.KeysInMemory(r.table)
 	return r.keysInMemory
 }
 

@@ -134,6 +134,8 @@ func (a *application) commit() bool {
 func (s *Shard) commit(b *entry.Batch) error {
 	s.pruning.Lock()
 	defer s.pruning.Unlock()
+	b.Note(s.steady.Writes)
+	defer s.steady.Writes.End()
 	if b.Reshapes {
 		s.segmentChanges.begin()
 		defer s.segmentChanges.end()

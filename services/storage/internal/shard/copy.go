@@ -111,6 +111,8 @@ func (s *Shard) Restore(r io.Reader) error {
 	}
 	s.segmentChanges.begin()
 	defer s.segmentChanges.end()
+	s.steady.Writes.NoteAll()
+	defer s.steady.Writes.End()
 	err := s.replace(r)
 	if err != nil {
 		s.broken.Store(true)

@@ -33,6 +33,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/pace"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/raftgroup"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/statesum"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/storeread"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/watch"
@@ -158,7 +159,7 @@ func New(id uint32, shards shardmap.Map, n Node) (*Shard, error) {
 	}
 	s := &Shard{Node: n, id: id, shards: shards, highest: tops, requests: requests{flight: map[requestid.ID]*attempt{}}, slots: newInFlightSlots(),
 		bytes: semaphore.NewWeighted(inFlightBytesMax), pending: map[uint64]*Pending{},
-		proposed: make(chan struct{}, 1), steady: storeread.Steady{DB: n.DB}}
+		proposed: make(chan struct{}, 1), steady: storeread.Steady{DB: n.DB, Writes: rowcache.NewWrites()}}
 	s.attached = make(chan struct{})
 	s.segmentChanges.start()
 	s.life, s.end = context.WithCancel(context.Background())

@@ -9,11 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 )
 
 // Steady reads a store as it was before a change that is made in steps, until all of them are done. Each iterator has one view.
 type Steady struct {
 	DB *pebble.DB
+	// Writes, if set, is told of every commit that readers can see.
+	Writes *rowcache.Writes
 
 	mu   sync.RWMutex // held (shared) while an iterator is opened
 	held *pebble.Snapshot
@@ -65,6 +68,14 @@ func (s *Steady) NewIterWithContext(ctx context.Context, o *pebble.IterOptions) 
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.reader().NewIterWithContext(ctx, o)
+}
+
+// StampOf returns the stamp for a snapshot that is about to be taken from a reader.
+func StampOf(r pebble.Reader) rowcache.Stamp {
+	if s, ok := r.(*Steady); ok {
+		return s.Writes.Stamp()
+	}
+	return rowcache.Stamp{}
 }
 
 // OpenTogether opens an iterator for each reader. Together they show one state of the store, so readers that see the
