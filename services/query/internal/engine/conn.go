@@ -211,7 +211,13 @@ func bindValue(stmt duckdb.PreparedStatement, i duckdb.IdxT, d datum.Datum) duck
 	case datum.KindFloat:
 		return duckdb.BindDouble(stmt, i, d.AsFloat())
 	case datum.KindText:
-		return duckdb.BindVarchar(stmt, i, d.AsText())
+		return duckdb.BindVarcharLength(stmt, i, d.AsText(), duckdb.IdxT(len(d.AsText())))
+	case datum.KindTimestamp:
+		return duckdb.BindTimestamp(stmt, i, duckdb.NewTimestamp(d.AsInt()))
+	case datum.KindDate:
+		return duckdb.BindDate(stmt, i, duckdb.NewDate(int32(d.AsInt())))
+	case datum.KindTime:
+		return duckdb.BindTime(stmt, i, duckdb.NewTime(d.AsInt()))
 	case datum.KindBytes:
 		return duckdb.BindBlob(stmt, i, []byte(d.AsText()))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
@@ -50,6 +51,9 @@ func classify(msg string) error {
 		e.Message = text
 		return dberr.New(code, "%w", e)
 	}
+	if err := raised(e); err != nil {
+		return err
+	}
 	e.Message = numberError(e.Message)
 	code, known := codes[e.Kind]
 	switch {
@@ -59,6 +63,21 @@ func classify(msg string) error {
 		return dberr.New(code, "the statement needs more memory than the engine may use (query.engine_memory_bytes): %w", e)
 	}
 	return dberr.New(code, "%w", e)
+}
+
+// raised returns the row executor's error for a fault in the data that DuckDB, or a template by calling error(), reports
+// as invalid input; nil for other errors.
+func raised(e *Error) error {
+	switch {
+	case e.Kind != "Invalid Input":
+	case e.Message == "division by zero":
+		return datum.DivisionByZero()
+	case e.Message == "DOUBLE out of range", e.Message == "FLOAT out of range":
+		return dberr.New(dberr.ValueOutOfRange, "%s", e.Message)
+	case strings.HasPrefix(e.Message, "More than one row returned by a subquery"):
+		return dberr.New(dberr.InvalidArgument, "more than one row returned by a subquery used as an expression").With(dberr.FieldState, "21000")
+	}
+	return nil
 }
 
 // isFatal reports whether DuckDB must be replaced.

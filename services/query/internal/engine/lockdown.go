@@ -30,6 +30,7 @@ var settings = []string{
 	"SET GLOBAL TimeZone = 'UTC'",
 	"SET GLOBAL integer_division = true",
 	"SET GLOBAL default_null_order = 'nulls_last_on_asc_first_on_desc'",
+	"SET GLOBAL disabled_optimizers = 'sum_rewriter'", // it would hide the overflow of n + 1 in sum(n + 1)
 	"SET GLOBAL preserve_insertion_order = true",
 	// UUIDs leave as 16 bytes, not as text; and booleans as bytes (see finish).
 	"SET GLOBAL arrow_lossless_conversion = true",

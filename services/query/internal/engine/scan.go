@@ -40,6 +40,9 @@ type Table struct {
 	Open func(ctx context.Context, columns []int) (Reader, error)
 	// Ordered keeps the reader's order of rows, at the price of reading with one thread.
 	Ordered bool
+	// Countable adds a first column without values, which the statement must not read. DuckDB asks for the first column
+	// when it only counts rows, and Open is then called with none.
+	Countable bool
 	// Signature names the table and its schema version, so that a prepared statement is used again only
 	// for the same columns. Empty: the statement is prepared each time.
 	Signature string
@@ -90,7 +93,11 @@ func kalamScanBind(info unsafe.Pointer) {
 		duckdb.BindSetError(bind, "kalam_scan: no such table")
 		return
 	}
-	for _, col := range c.run.tables[slot].Columns {
+	columns := c.run.tables[slot].Columns
+	if c.run.tables[slot].Countable {
+		columns = append([]Column{{Name: "counted", Type: catalog.Type{Kind: catalog.Boolean}}}, columns...)
+	}
+	for _, col := range columns {
 		t := newLogicalType(col.Type)
 		duckdb.BindAddResultColumn(bind, col.Name, t)
 		duckdb.DestroyLogicalType(&t)
@@ -117,8 +124,11 @@ func kalamScanInit(info unsafe.Pointer) {
 	var positions []int
 	for i := range duckdb.InitGetColumnCount(init) {
 		p := duckdb.InitGetColumnIndex(init, i)
+		if t.Countable {
+			p-- // the added column wraps around
+		}
 		if p >= duckdb.IdxT(len(t.Columns)) {
-			continue // the row number that count(*) asks for: only the count matters
+			continue // what count(*) asks for: only the count matters
 		}
 		positions = append(positions, int(p))
 		s.columns = append(s.columns, t.Columns[p].Type)

@@ -27,17 +27,20 @@ func runs(t *testing.T) int {
 	return differentialRuns
 }
 
+func seed() uint64 {
+	if s, err := strconv.ParseUint(os.Getenv("KALAMDB_DIFFERENTIAL_SEED"), 10, 64); err == nil {
+		return s
+	}
+	return 1
+}
+
 // TestStorageAndEngineAgree runs generated statements twice: as they are, where the conditions are
 // internal/predicate's and the order and the limit are the storage role's, and over a subquery, where
 // all of it is the engine's. The answers must be equal.
 func TestStorageAndEngineAgree(t *testing.T) {
 	messages := messagesTable()
 	f := start(t, memory.DefaultAllocator, messages)
-	seed := uint64(1)
-	if s, err := strconv.ParseUint(os.Getenv("KALAMDB_DIFFERENTIAL_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	g := &generator{rand.New(rand.NewPCG(seed, 7))}
+	g := &generator{rand.New(rand.NewPCG(seed(), 7))}
 	for i := range 60 {
 		f.put(t, messages, "alice", g.messageRow(int64(i))...)
 	}

@@ -120,12 +120,14 @@ func (r *Runner) Select(ctx context.Context, env plan.Env, sel *sqlfront.Select)
 func (r *Runner) start(ctx context.Context, env *plan.Env, sel *sqlfront.Select, m *readSet) (Rows, error) {
 	state := r.Catalog.State()
 	p, err := r.prepare(ctx, state, env, sel)
-	var rows Rows
-	if p != nil && err == nil {
-		rows, err = r.openPrepared(ctx, state, env, p, m)
+	if err != nil {
+		return nil, err
 	}
-	if rows == nil && err == nil {
-		rows, err = r.openRewritten(ctx, state, env, sel, p, m)
+	var rows Rows
+	if p != nil {
+		rows, err = r.openPrepared(ctx, state, env, p, m)
+	} else {
+		rows, err = r.openRewritten(ctx, state, env, sel, m)
 	}
 	if err != nil {
 		return nil, err
@@ -133,25 +135,13 @@ func (r *Runner) start(ctx context.Context, env *plan.Env, sel *sqlfront.Select,
 	return begin(ctx, rows)
 }
 
-// openRewritten starts a statement that the binder refuses, or that reads large tables whole. In the second case p is
-// its plan, which runs after all if the rewriter cannot produce the same columns.
-func (r *Runner) openRewritten(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select, p *prepared, m *readSet) (Rows, error) {
+// openRewritten starts a statement that the binder refuses.
+func (r *Runner) openRewritten(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select, m *readSet) (Rows, error) {
 	b, err := r.bind(ctx, state, env, sel)
-	var rows Rows
-	if err == nil {
-		rows, err = r.open(ctx, state, env, b, m)
-	}
-	switch {
-	case p == nil:
-		return rows, err
-	case err == nil && sameTypes(rows.Schema(), p.shown.Schema):
-		return relabeled(rows, p.shown.Schema), nil
-	case err == nil:
-		rows.Release()
-	case b != nil && !dberr.Is(err, dberr.InvalidSQL) && !dberr.Is(err, dberr.Unsupported):
+	if err != nil {
 		return nil, err
 	}
-	return r.openLocal(ctx, state, env, p, m)
+	return r.open(ctx, state, env, b, m)
 }
 
 // Describe returns the schema of a SELECT's result without running it.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -15,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
 // A plan arrives that one scan answers, as that of the newest rows of a table. This file addresses the scan to the partition's shard and
@@ -106,94 +104,4 @@ func counted(schema *arrow.Schema, n int64) arrow.RecordBatch {
 	column := b.NewArray()
 	defer column.Release()
 	return array.NewRecordBatch(schema, []arrow.Array{column}, 1)
-}
-
-// Sender receives a Flight stream.
-type Sender interface {
-	Send(*flight.FlightData) error
-}
-
-// SelectFlight runs a SELECT and sends its result as a Flight stream. What the storage role answers
-// alone is passed on message by message, without decoding it.
-func (r *Runner) SelectFlight(ctx context.Context, env plan.Env, sel *sqlfront.Select, to Sender) error {
-	env.Streamed = true
-	sent, err := r.passThrough(ctx, env, sel, to)
-	if sent || err != nil {
-		return err
-	}
-	rows, err := r.Select(ctx, env, sel)
-	if err != nil {
-		return err
-	}
-	rows = shown(rows)
-	defer rows.Release()
-	return SendRows(ctx, rows, to)
-}
-
-// SendRows sends rows as a Flight stream.
-func SendRows(ctx context.Context, rows Rows, to Sender) error {
-	w := rowbatch.NewFlightWriter(to, memory.DefaultAllocator)
-	if err := w.Start(rowbatch.SchemaHeader(rows.Schema(), memory.DefaultAllocator), nil); err != nil {
-		return err
-	}
-	for {
-		batch, err := rows.Next(ctx)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		err = w.Write(batch)
-		batch.Release()
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// passThrough sends a fast scan's messages with the schema message replaced: names may be aliases. sent
-// is false when the statement is not such a scan.
-func (r *Runner) passThrough(ctx context.Context, env plan.Env, sel *sqlfront.Select, to Sender) (sent bool, err error) {
-	state := r.Catalog.State()
-	if p, err := r.prepare(ctx, state, &env, sel); err != nil || p != nil && (!p.bulk || r.Force == ForceRows) {
-		return false, err
-	}
-	b, err := r.bind(ctx, state, &env, sel)
-	if err != nil || b.Kind != plan.FastScan || b.Scans[0].Empty {
-		return false, nil // Select reports an error
-	}
-	schema, err := fastSchema(b)
-	if err != nil || rowbatch.HasPadded(schema) {
-		return false, err
-	}
-	s := &b.Scans[0]
-	reqs, err := requests(s, s.IDs, state, &env)
-	if err != nil || len(reqs) != 1 {
-		return false, err
-	}
-	raw, err := r.Storage.ScanRaw(ctx, reqs[0])
-	if err != nil {
-		return false, err
-	}
-	defer raw.Release()
-	if err := to.Send(&flight.FlightData{DataHeader: rowbatch.SchemaHeader(schema, r.alloc), AppMetadata: raw.First().GetAppMetadata()}); err != nil {
-		return true, err
-	}
-	for {
-		m := new(rowbatch.Message)
-		if err = raw.RecvMsg(m); err != nil {
-			break
-		}
-		if err := rowbatch.Forward(to, m); err != nil {
-			return true, err
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return true, nil
-	}
-	if dberr.Is(err, dberr.SchemaChanged) { // rows are out: trying again would repeat them
-		return true, dberr.New(dberr.Unavailable, "the table changed while it was read: %w", err)
-	}
-	return true, err
 }

@@ -36,8 +36,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
 
-// batchRows is how many rows the storage of these tests sends at once: several batches a scan.
-const batchRows = 100
+// storedBatchRows is how many rows the storage of these tests sends at once: several batches a scan.
+const storedBatchRows = 100
 
 // row is a version of a row: the values of the table's columns, in order.
 type row struct {
@@ -205,7 +205,7 @@ func (m *memoryStorage) send(req *storagev1.ScanRequest, table *catalog.Table, r
 	}
 	b := rowbatch.NewBuilder(m.alloc, schema, columns)
 	defer b.Release()
-	for chunk := range slices.Chunk(rows, batchRows) {
+	for chunk := range slices.Chunk(rows, storedBatchRows) {
 		for _, r := range chunk {
 			for i := range columns {
 				if err := b.Append(i, (&rowReader{table, r}).Column(columns[i].ID)); err != nil {

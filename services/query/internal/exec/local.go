@@ -38,10 +38,15 @@ type localExecution struct {
 	env   *plan.Env
 	reads *readSet
 	work  *longwork.Work
+	// engineRows is the last result that DuckDB has started.
+	engineRows *engineRows
 }
 
 // Cursor implements rowexec.Source.
 func (x *localExecution) Cursor(n *tree.Node) (rowexec.Cursor, error) {
+	if n.Op == tree.External {
+		return newExternalCursor(x, n), nil
+	}
 	t := x.prepared.Tables[n.Scan.Table]
 	if t.System != nil {
 		return newSystemCursor(x, n, t.System), nil

@@ -17,15 +17,17 @@ import (
 )
 
 // A plan runs beside its rows when one storage node has them all. Otherwise it runs here and reads scans (local.go).
+// The planner has no statistics, so the storage node decides whether the input is large. If it is, a form of the plan
+// that works on columns takes over (columnar.go).
 
 // planRequest addresses a plan to the storage role; nil if it has to run here.
 func (r *Runner) planRequest(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared) (*storagev1.PlanRequest, error) {
-	if p.encoded == nil || env.Transaction != nil {
+	if p.encoded == nil || env.Transaction != nil || r.Force == ForceDuckDB && r.columnar(ctx, p).variant != nil {
 		return nil, nil
 	}
 	req := &storagev1.PlanRequest{Identity: catalog.IdentityToProto(env.Identity), PlanId: p.id, Plan: p.encoded, Namespace: env.Namespace,
 		NowUs: env.NowUS, CatalogVersion: state.Version, Consistency: env.Consistency, MaxStalenessMs: env.MaxStalenessMS,
-		Analytic: p.bulk && r.Force != ForceRows, Tables: make([]*storagev1.PlanTable, len(p.Tables))}
+		Analytic: p.bulk && *r.columnar(ctx, p) != columnar{}, Tables: make([]*storagev1.PlanTable, len(p.Tables))}
 	for _, d := range env.Params {
 		req.Params = datum.Append(req.Params, d)
 	}
@@ -80,39 +82,70 @@ func (r *Runner) readBeside(ctx context.Context, req *storagev1.PlanRequest, for
 	return resp, false, nil
 }
 
-// openPrepared starts a plan. The rows are nil if the rewriter should run the statement in DuckDB instead.
+// tryShort is readBeside for a caller that reads a large result with another call.
+func (r *Runner) tryShort(ctx context.Context, env *plan.Env, p *prepared, req *storagev1.PlanRequest, form *storagev1.RowForm) (*storagev1.ReadResponse, error) {
+	if p.wasLarge(env) {
+		return nil, nil
+	}
+	resp, large, err := r.readBeside(ctx, req, form)
+	if large {
+		user := env.Identity.UserID
+		p.largeFor.Store(&user)
+	}
+	return resp, err
+}
+
+// takeLarge reports whether the statement follows a short read that was large.
+func (p *prepared) takeLarge(env *plan.Env) bool {
+	return p.wasLarge(env) && p.largeFor.Swap(nil) != nil
+}
+
+// openPrepared starts a plan.
 func (r *Runner) openPrepared(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, m *readSet) (Rows, error) {
+	large := p.takeLarge(env)
 	req, err := r.planRequest(ctx, state, env, p)
 	if err != nil {
 		return nil, err
 	}
 	if req == nil {
-		if p.bulk && r.Force != ForceRows {
-			return nil, nil
-		}
-		return r.openLocal(ctx, state, env, p, m)
+		return r.openHere(ctx, state, env, p, m)
 	}
-	if !env.Streamed || req.GetAnalytic() {
-		resp, large, err := r.readBeside(ctx, req, ArrowForm)
-		switch {
+	if env.Consistency == storagev1.Consistency_CONSISTENCY_STALE { // any replica may serve it, and only streams look for one
+		large = req.GetAnalytic()
+	} else if !large && (!env.Streamed || req.GetAnalytic()) {
+		var resp *storagev1.ReadResponse
+		switch resp, large, err = r.readBeside(ctx, req, ArrowForm); {
 		case err != nil:
 			return nil, err
 		case resp != nil:
 			return r.decoded(p, resp)
-		case req.GetAnalytic():
-			return nil, nil
 		case !large:
-			return r.openLocal(ctx, state, env, p, m)
+			return r.openHere(ctx, state, env, p, m)
+		}
+	}
+	if large {
+		if rows, err := r.openColumnar(ctx, state, env, p, m); rows != nil || err != nil {
+			return rows, err
 		}
 	}
 	rows, err := r.Storage.StreamPlan(ctx, req)
 	if dberr.Is(err, dberr.Unsupported) {
-		return r.openLocal(ctx, state, env, p, m)
+		return r.openHere(ctx, state, env, p, m)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return relabeled(rows, p.shown.Schema), nil
+}
+
+// openHere starts a plan in the query role, which does not know the sizes of tables. Transactions mostly read few rows.
+func (r *Runner) openHere(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, m *readSet) (Rows, error) {
+	if p.bulk && env.Transaction == nil || r.Force == ForceDuckDB {
+		if rows, err := r.openColumnar(ctx, state, env, p, m); rows != nil || err != nil {
+			return rows, err
+		}
+	}
+	return r.openLocal(ctx, state, env, p, m)
 }
 
 // decoded is the result of a short plan as a stream.

@@ -49,6 +49,7 @@ type prepared struct {
 	needsSession bool
 	// bulk says that the plan reads a whole table, which DuckDB does faster if the table is large.
 	bulk bool
+	routing
 	// encoded is the plan for storage nodes, and id its hash. Both are nil if it must run in the query role.
 	encoded, id []byte
 	// executions are idle *localExecution.
@@ -65,9 +66,6 @@ type preparedKey struct {
 // prepare returns the plan of a SELECT and checks the caller's privileges. The plan is nil for a statement that the
 // binder leaves to the rewriter.
 func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*prepared, error) {
-	if r.Force == ForceDuckDB {
-		return nil, nil
-	}
 	kinds := make([]datum.Kind, len(env.Params))
 	key := preparedKey{text: sel.Text(), namespace: env.Namespace, staged: env.Staged(), declared: sel.Declared || env.Declared}
 	var name []byte

@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/kalamdb/kalamdb-go/internal/audit"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
@@ -129,4 +130,22 @@ func (a *audited) Next(ctx context.Context) (arrow.RecordBatch, error) {
 func (a *audited) Release() {
 	a.scatter.Release()
 	a.log(a.rows)
+}
+
+// openScan starts reading columns of a stored table. m, which may be nil, notes what is read.
+func (r *Runner) openScan(ctx context.Context, state *catalogview.State, env *plan.Env, s *plan.BoundScan, ids []uint32, m *readSet) (Source, error) {
+	reqs, err := requests(s, ids, state, env)
+	if err != nil {
+		return nil, err
+	}
+	if m != nil && len(reqs) == 1 && !s.AllUsers {
+		return m.scan(ctx, env, s.Table, reqs[0])
+	}
+	if len(reqs) > 0 {
+		m.leave()
+	}
+	if s.AllUsers {
+		return r.audited(ctx, env, s, reqs), nil
+	}
+	return r.read(ctx, env, s.Table, reqs)
 }

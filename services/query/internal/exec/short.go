@@ -67,7 +67,7 @@ func (r *Runner) readShort(ctx context.Context, state *catalogview.State, env *p
 	} else {
 		var req *storagev1.PlanRequest
 		if req, err = r.planRequest(ctx, state, env, p); req != nil {
-			resp, _, err = r.readBeside(ctx, req, p.shown.Form(form))
+			resp, err = r.tryShort(ctx, env, p, req, p.shown.Form(form))
 		}
 	}
 	if resp != nil {

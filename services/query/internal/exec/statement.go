@@ -52,24 +52,6 @@ func (r *Runner) engineTable(state *catalogview.State, env *plan.Env, s *plan.Bo
 	return t
 }
 
-// openScan starts reading columns of a stored table. m, which may be nil, notes what is read.
-func (r *Runner) openScan(ctx context.Context, state *catalogview.State, env *plan.Env, s *plan.BoundScan, ids []uint32, m *readSet) (Source, error) {
-	reqs, err := requests(s, ids, state, env)
-	if err != nil {
-		return nil, err
-	}
-	if m != nil && len(reqs) == 1 && !s.AllUsers {
-		return m.scan(ctx, env, s.Table, reqs[0])
-	}
-	if len(reqs) > 0 {
-		m.leave()
-	}
-	if s.AllUsers {
-		return r.audited(ctx, env, s, reqs), nil
-	}
-	return r.read(ctx, env, s.Table, reqs)
-}
-
 // projected shows some columns of a system table, whose rows are computed whole.
 type projected struct {
 	rows    *systemtable.Stream

@@ -221,13 +221,15 @@ func (o *optimizer) servedByIndex(n *tree.Node, own, outer []*tree.Expr) bool {
 
 // Bulk reports whether a planned query reads all rows of a stored table, so that its time grows with the table.
 func Bulk(q *bind.Query) (bulk bool) {
-	o := &optimizer{tables: q.Tables}
-	q.Plan.Walk(func(n *tree.Node) {
-		if n.Op != tree.TableScan || q.Tables[n.Scan.Table].Stored == nil {
-			return
-		}
-		p := o.scanned(n).path(n.Scan.Terms, n.Scan.Order)
-		bulk = bulk || p.equal == 0 && len(n.Scan.AnyOf) == 0 && (n.Limit == nil || !p.ordered)
-	})
+	q.Plan.Walk(func(n *tree.Node) { bulk = bulk || n.Op == tree.TableScan && Whole(q, n) })
 	return bulk
+}
+
+// Whole reports whether a planned scan reads all rows of a stored table.
+func Whole(q *bind.Query, n *tree.Node) bool {
+	if q.Tables[n.Scan.Table].Stored == nil {
+		return false
+	}
+	p := (&optimizer{tables: q.Tables}).scanned(n).path(n.Scan.Terms, n.Scan.Order)
+	return p.equal == 0 && len(n.Scan.AnyOf) == 0 && (n.Limit == nil || !p.ordered)
 }
