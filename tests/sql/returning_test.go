@@ -44,4 +44,8 @@ func TestReturningInPostgresForm(t *testing.T) {
 	if rows, err := send("SELECT id FROM t", 0, 0); err != nil || len(rows) > 0 {
 		t.Errorf("the refused statement wrote %q, %v", rows, err)
 	}
+	const many = "INSERT INTO t (id) SELECT i FROM generate_series(1, 5000) i RETURNING u, u, u, u, u, u"
+	if rows, err := send(many, 0, 0); err != nil || len(rows) > 0 {
+		t.Errorf("a large result has %d bytes in PostgreSQL's form, want Arrow: %v", len(rows), err)
+	}
 }

@@ -152,11 +152,15 @@ func resultColumn(alias string, n *ast.Node, p *predicate.Program, t *catalog.Ta
 
 // Output says how the caller wants the rows of RETURNING. The zero Output asks for an Arrow IPC stream of any size.
 type Output struct {
-	// Postgres, if set, is a form of ROW_FORMAT_POSTGRES in which the rows are written instead.
+	// Postgres, if set, is a form of ROW_FORMAT_POSTGRES in which the rows are written instead, up to postgresBytesMax.
 	Postgres *storagev1.RowForm
 	// Fits refuses a result that has too many bytes. It is asked before anything is written.
 	Fits func(bytes int) error
 }
+
+// postgresBytesMax bounds rows in PostgreSQL's form, as for short reads: the gateway sends them at once, and charges only Arrow
+// results to its budget of unsent rows.
+const postgresBytesMax = 1 << 20
 
 // Returned is the rows of RETURNING: an Arrow IPC stream, or DataRow messages if Postgres is set.
 type Returned struct {
@@ -206,7 +210,7 @@ func (r *returning) build(env *plan.Env, s *Sent, written []*storagev1.TableWrit
 	return r.encode(env, s.Output.Postgres, all, deleted)
 }
 
-// encode computes the rows and writes them in PostgreSQL's form, or as Arrow if that is nil.
+// encode computes the rows and writes them in PostgreSQL's form, or as Arrow if that is nil or they are too large for it.
 func (r *returning) encode(env *plan.Env, postgres *storagev1.RowForm, rows rowList, deleted bool) (*Returned, error) {
 	if postgres != nil {
 		w, err := rowform.New(postgres, r.types)
@@ -216,7 +220,9 @@ func (r *returning) encode(env *plan.Env, postgres *storagev1.RowForm, rows rowL
 		if err := r.each(env, rows, deleted, w.Append); err != nil {
 			return nil, err
 		}
-		return &Returned{Encoded: w.Finish(), Postgres: true}, nil
+		if w.Len() <= postgresBytesMax {
+			return &Returned{Encoded: w.Finish(), Postgres: true}, nil
+		}
 	}
 	schema, err := r.encodedSchema()
 	if err != nil {
