@@ -52,6 +52,9 @@ func buildJSONGet(name string, args []*node) (*node, error) {
 		var ok bool
 		var err error
 		switch {
+		case k.Kind() == datum.KindText && binary: // valid, and without duplicate names
+			raw = string(jsonb.Trusted(x.AsText()).FirstMember(k.AsText()))
+			ok = raw != ""
 		case k.Kind() == datum.KindText:
 			raw, ok, err = jsonb.Get(x.AsText(), k.AsText())
 		case binary:
