@@ -183,7 +183,7 @@ func (r *listReader) element(t Type) (datum.Datum, error) {
 	r.rest = strings.TrimLeft(r.rest, listSpaces)
 	if strings.HasPrefix(r.rest, "{") {
 		if !t.IsArray() {
-			return datum.Null, r.malformed("it has more dimensions than its type; cast it to a type such as integer[][]")
+			return datum.Null, r.malformed("it has more dimensions than its type; write ARRAY[ARRAY[…]]")
 		}
 		return r.array(t)
 	}

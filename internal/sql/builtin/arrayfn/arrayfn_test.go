@@ -18,6 +18,8 @@ func TestArrays(t *testing.T) {
 		call("subscript", some, "int8:3", "3"),
 		call("subscript", some, "int8:-1", "NULL"),
 		call("slice", some, "int8:-1", "int8:2", "{1,NULL}"),
+		call("subscript", "text:aéb", "int8:2", "é"),
+		call("slice", "text:aéb", "int8:-2", "int8:9", "éb"),
 		call("trim_array", some, "int8:5", "error: between 0 and 4"),
 		call("||", some, "int4:5", "{1,NULL,3,1,5}"),
 		call("||", "int4", "int4[]", "{NULL}"),

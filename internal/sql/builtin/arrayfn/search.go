@@ -11,13 +11,15 @@ import (
 
 func init() {
 	search, arrays := builtin.Args(array, element), builtin.Args(array, array)
-	builtin.Register(
+	registerWithVectors(
 		builtin.Function{
 			Name: "array_position", Args: builtin.Args(array, element, types.Int8), Defaults: []datum.Datum{datum.Int(1)},
 			Result: types.Int4, CalledOnNull: true, Eval: position,
 		},
 		builtin.Function{Name: "array_positions", Args: search, Result: types.ArrayOf(types.Int4), CalledOnNull: true, Eval: positions},
 		builtin.Function{Name: "array_contains", Aliases: []string{"contains"}, Args: search, Result: types.Bool, Eval: hasElement},
+	)
+	builtin.Register(
 		builtin.Function{Name: "array_remove", Args: search, Result: array, CalledOnNull: true, Eval: replace},
 		builtin.Function{Name: "array_replace", Args: builtin.Args(array, element, element), Result: array, CalledOnNull: true, Eval: replace},
 		builtin.Function{Name: "@>", Args: arrays, Result: types.Bool, Eval: matching(0, 1, false)},

@@ -9,18 +9,44 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
-// This file has the functions that split a text into elements and join elements into a text.
+// This file has the functions that split a text into elements or characters, and that join elements into a text.
 
 func init() {
-	texts, noMarker := builtin.Args(types.Text, types.Text, types.Text), []datum.Datum{datum.Null}
+	for _, f := range []builtin.Function{
+		{Name: "string_to_array", Args: builtin.Args(types.Text), Result: types.ArrayOf(types.Text), Eval: splitToArray},
+		{Name: "string_to_table", Args: builtin.Args(types.Text), Result: types.Text, Rows: split},
+		{Name: "array_to_string", Args: builtin.Args(array), Result: types.Text, Eval: joinElements},
+	} {
+		// The other arguments are the delimiter and the text that stands for NULL.
+		f.Args, f.Defaults, f.CalledOnNull = append(f.Args, types.Text, types.Text), []datum.Datum{datum.Null}, true
+		f.Fallback = func(_, to types.Type) bool { return to.Is(types.Text) }
+		if builtin.Register(f); f.Args[0].Is(array) {
+			builtin.Register(ofVector(f))
+		}
+	}
 	builtin.Register(
-		builtin.Function{Name: "string_to_array", Args: texts, Defaults: noMarker, CalledOnNull: true, Result: types.ArrayOf(types.Text), Eval: splitToArray},
-		builtin.Function{Name: "string_to_table", Args: texts, Defaults: noMarker, CalledOnNull: true, Result: types.Text, Rows: split},
+		builtin.Function{Name: "subscript", Args: builtin.Args(types.Text, types.Int8), Result: types.Text, Eval: characters},
+		builtin.Function{Name: "slice", Args: builtin.Args(types.Text, types.Int8, types.Int8), Result: types.Text, Eval: characters},
 	)
-	registerWithVectors(builtin.Function{
-		Name: "array_to_string", Args: builtin.Args(array, types.Text, types.Text), Defaults: noMarker, CalledOnNull: true,
-		Result: types.Text, Eval: joinElements,
-	})
+}
+
+// characters is text[i] and text[i:j], which released versions accept. A negative position counts from the end.
+func characters(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+	s := args[0].AsText()
+	offset := func(position, shift int64) int {
+		if position < 0 {
+			position += int64(utf8.RuneCountInString(s)) + 1
+		}
+		for at := range s {
+			if position <= shift {
+				return at
+			}
+			position--
+		}
+		return len(s)
+	}
+	from, to := offset(args[1].AsInt(), 1), offset(args[len(args)-1].AsInt(), 0)
+	return datum.Text(s[from:max(from, to)]), c.Work(len(s))
 }
 
 // split cuts args[0] at the delimiter args[1], or into characters if that is NULL. A part equal to args[2] is NULL.

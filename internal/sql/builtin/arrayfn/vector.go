@@ -21,6 +21,9 @@ func registerWithVectors(functions ...builtin.Function) {
 
 func ofVector(f builtin.Function) builtin.Function {
 	f.Args, f.ResultOf = append(builtin.Args(types.Vector), f.Args[1:]...), nil
+	if i := slices.IndexFunc(f.Args, element.Is); i >= 0 {
+		f.Args[i] = types.Float4
+	}
 	switch f.Result.ID {
 	case element.ID:
 		f.Result = types.Float4

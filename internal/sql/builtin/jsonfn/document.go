@@ -135,4 +135,7 @@ func invalid(format string, args ...any) error {
 	return dberr.New(dberr.InvalidArgument, format, args...)
 }
 
+// textAsArray is the Fallback of operators that take an array of texts: they also take its text form.
+func textAsArray(from, to types.Type) bool { return from.Is(types.Text) && to.IsArray() }
+
 var textArray = types.ArrayOf(types.Text)

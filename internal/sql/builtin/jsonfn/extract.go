@@ -27,8 +27,8 @@ func init() {
 		}
 		args := builtin.Args(doc, textArray)
 		builtin.Register(
-			builtin.Function{Name: "#>", Args: args, Result: part, Eval: extracting(byPath, asDocument)},
-			builtin.Function{Name: "#>>", Args: args, Result: types.Text, Eval: extracting(byPath, asText)},
+			builtin.Function{Name: "#>", Args: args, Result: part, Fallback: textAsArray, Eval: extracting(byPath, asDocument)},
+			builtin.Function{Name: "#>>", Args: args, Result: types.Text, Fallback: textAsArray, Eval: extracting(byPath, asText)},
 		)
 	}
 	for _, f := range flavors {

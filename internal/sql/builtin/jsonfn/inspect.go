@@ -15,8 +15,8 @@ func init() {
 	for _, doc := range []types.Type{types.JSON, types.JSONB, types.Text} {
 		builtin.Register(
 			builtin.Function{Name: "?", Args: builtin.Args(doc, types.Text), Result: types.Bool, Eval: hasKey},
-			builtin.Function{Name: "?|", Args: builtin.Args(doc, textArray), Result: types.Bool, Eval: hasKeys(true)},
-			builtin.Function{Name: "?&", Args: builtin.Args(doc, textArray), Result: types.Bool, Eval: hasKeys(false)},
+			builtin.Function{Name: "?|", Args: builtin.Args(doc, textArray), Result: types.Bool, Fallback: textAsArray, Eval: hasKeys(true)},
+			builtin.Function{Name: "?&", Args: builtin.Args(doc, textArray), Result: types.Bool, Fallback: textAsArray, Eval: hasKeys(false)},
 		)
 	}
 	for _, args := range [][]types.Type{

@@ -256,7 +256,11 @@ func locateBelow(c *builtin.Call, part jsonb.Text, steps []locatorStep, found fu
 		return err
 	}
 	for queue := []jsonb.Text{part}; len(queue) > 0; queue = queue[1:] {
-		if err := locate(c, queue[0], steps, found); err != nil {
+		err := c.Work(len(queue[0]))
+		if err == nil && (len(steps) > 0 || len(queue[0]) < len(part)) { // a final .** leaves out the part itself
+			err = locate(c, queue[0], steps, found)
+		}
+		if err != nil {
 			return err
 		}
 		for items := queue[0].Items(); items.Next(); {

@@ -19,7 +19,7 @@ func init() {
 		}
 	}
 	for _, doc := range []types.Type{types.JSON, types.JSONB, types.Text} {
-		builtin.Register(builtin.Function{Name: "#-", Args: builtin.Args(doc, textArray), Result: types.JSONB, Eval: modifying(removePath)})
+		builtin.Register(builtin.Function{Name: "#-", Args: builtin.Args(doc, textArray), Result: types.JSONB, Fallback: textAsArray, Eval: modifying(removePath)})
 	}
 	args := builtin.Args(anyDocument, types.Any, anyDocument, types.Bool)
 	builtin.Register(

@@ -158,7 +158,7 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 			return tree.NewConst(d, types.Interval), err
 		}
 	}
-	to, err := b.typeName(c.GetTypeName())
+	to, err := b.castTarget(s, c)
 	if err != nil {
 		return nil, err
 	}
@@ -262,6 +262,9 @@ func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
 
 // unify converts expressions in place to one type with one modifier, as CASE, UNION and their kind need.
 func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err error) {
+	if err := b.asDocuments(exprs); err != nil {
+		return t, err
+	}
 	if err := b.coerceAll(exprs, construct); err != nil {
 		return t, err
 	}

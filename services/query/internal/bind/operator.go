@@ -58,6 +58,9 @@ func (b *binder) operator(name string, args ...*tree.Expr) (*tree.Expr, error) {
 // compare binds a comparison, which exists for every type.
 func (b *binder) compare(op tree.ExprOp, left, right *tree.Expr) (*tree.Expr, error) {
 	args := []*tree.Expr{left, right}
+	if err := b.documentOperands(args); err != nil {
+		return nil, err
+	}
 	if _, _, ok := commonType(typesOf(args)); !ok {
 		if op == tree.NotDistinct {
 			op = tree.Eq
@@ -157,6 +160,11 @@ func (b *binder) quantified(name string, value, array *tree.Expr, all bool) (_ *
 			return nil, err
 		}
 		if array, err = b.fromUnknown(array, types.ArrayOf(value.Type)); err != nil {
+			return nil, err
+		}
+	}
+	if array.Type.Is(types.Vector) {
+		if array, err = b.cast(array, types.ArrayOf(types.Float4)); err != nil {
 			return nil, err
 		}
 	}
