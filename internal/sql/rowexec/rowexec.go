@@ -85,6 +85,9 @@ func (x *Execution) Next() (row []datum.Datum, ok bool, err error) {
 	size := 0
 	for i, f := range x.output {
 		d, err := f()
+		if err == nil && d.Kind() == datum.KindList {
+			err = x.result.Reserve(x.converted[i].JSONBytes(d))
+		}
 		if err == nil && x.converted[i] != nil {
 			d, err = x.converted[i].ResultValue(d)
 		}

@@ -27,6 +27,38 @@ func (t Type) JSONEncoder() func(dst []byte, d datum.Datum) []byte {
 
 func appendListJSON(dst []byte, t Type, d datum.Datum) []byte { return t.JSONEncoder()(dst, d) }
 
+// JSONBytes estimates the length of either JSON form of a large array or record, so that it can be reserved: numbers
+// and the names of fields take far more room there. It is 0 for other values, whose JSON can be charged afterwards.
+func (t Type) JSONBytes(d datum.Datum) int {
+	const smallBytes = 16 << 10
+	if d.Kind() != datum.KindList || d.Size() < smallBytes {
+		return 0
+	}
+	return jsonBytes(&t, d)
+}
+
+func jsonBytes(t *Type, d datum.Datum) int {
+	const scalarBytes = 24
+	switch d.Kind() {
+	case datum.KindNull, datum.KindText:
+		return len("null,") + d.Size()
+	case datum.KindList:
+		n := len("[],")
+		for i, part := range d.Elements() {
+			if t.Elem != nil {
+				n += jsonBytes(t.Elem, part)
+			} else {
+				n += len(t.Fields[i].Name) + len(`"":`) + jsonBytes(&t.Fields[i].Type, part)
+			}
+			if n > estimateMax {
+				return estimateMax
+			}
+		}
+		return n
+	}
+	return scalarBytes + 4*d.Size()
+}
+
 type encoder = func(dst []byte, d datum.Datum) []byte
 
 // listEncoder writes an array as a JSON array and a record as an object, with the encoders of their parts.

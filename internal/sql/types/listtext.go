@@ -25,10 +25,13 @@ func (t Type) FormatPart(dst []byte, d datum.Datum) []byte {
 	return t.Format(dst, d)
 }
 
+// estimateMax ends the estimate of a size. It is above the limit of a value.
+const estimateMax = 1 << 29
+
 // FormatBytes bounds the length of the text form of a value. Reserve it before formatting a record: each level of
 // nesting doubles the quotes within it.
 func FormatBytes(d datum.Datum) int {
-	const scalarMax, saturated = 64, 1 << 40
+	const scalarMax = 64
 	switch d.Kind() {
 	case datum.KindNull:
 		return len("NULL")
@@ -41,7 +44,9 @@ func FormatBytes(d datum.Datum) int {
 			if part.Kind() == datum.KindText || part.Kind() == datum.KindList {
 				size *= 2
 			}
-			n = min(n+size+len(`"",`), saturated)
+			if n += size + len(`"",`); n > estimateMax {
+				return estimateMax
+			}
 		}
 		return n
 	}

@@ -237,6 +237,11 @@ func (t Type) Merge(other Type) Type {
 	switch merge := t.Definition().Merge; {
 	case t.Elem != nil && other.Elem != nil:
 		return ArrayOf(t.Elem.Merge(*other.Elem))
+	case len(t.Fields) > 0 && len(t.Fields) == len(other.Fields):
+		t.Fields = slices.Clone(t.Fields)
+		for i := range t.Fields {
+			t.Fields[i].Type = t.Fields[i].Type.Merge(other.Fields[i].Type)
+		}
 	case merge != nil:
 		t.Modifier = merge(t, other)
 	case t.Modifier != other.Modifier:

@@ -51,6 +51,9 @@ func writerOf(c *builtin.Call) *writer {
 
 // value appends argument i. It charges the document after each argument, because many arguments can be one long value.
 func (w *writer) value(c *builtin.Call, dst []byte, args []datum.Datum, i int) ([]byte, error) {
+	if err := reserve(c, c.Args[i].JSONBytes(args[i])); err != nil {
+		return dst, err
+	}
 	before := len(dst)
 	dst = w.encoders[i](dst, args[i])
 	return dst, c.Grow(len(dst), len(dst)-before)

@@ -46,6 +46,9 @@ func (f flavor) cast(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	if f.binary {
 		return f.toJSON(c, args)
 	}
+	if err := reserve(c, c.Args[0].JSONBytes(args[0])); err != nil {
+		return datum.Null, err
+	}
 	return datum.Text(string(c.Args[0].AppendResultJSON(nil, args[0]))), nil
 }
 

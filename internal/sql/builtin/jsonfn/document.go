@@ -56,6 +56,9 @@ func document(c *builtin.Call, args []datum.Datum, i int) (jsonb.Text, error) {
 	case d.Kind() == datum.KindText:
 		return jsonb.Check(d.AsText())
 	}
+	if err := reserve(c, c.Args[i].JSONBytes(d)); err != nil {
+		return "", err
+	}
 	return jsonb.Text(c.Args[i].AppendJSON(nil, d)), nil
 }
 
@@ -89,7 +92,11 @@ func parsed(c *builtin.Call, args []datum.Datum, i int) (jsonb.Value, error) {
 	if args[i].Kind() == datum.KindText {
 		return parse(c, args[i].AsText())
 	}
-	return parse(c, string(c.Args[i].AppendJSON(nil, args[i])))
+	doc, err := document(c, args, i)
+	if err != nil {
+		return jsonb.Value{}, err
+	}
+	return parse(c, string(doc))
 }
 
 // written returns a tree as a jsonb value.

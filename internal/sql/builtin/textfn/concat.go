@@ -30,6 +30,18 @@ func init() {
 		OrderSensitive: true, Aggregate: newStringAgg}, 1)...)
 }
 
+// reserveLists charges for the text of arrays and records, which can be far larger than the values.
+func reserveLists(c *builtin.Call, args []datum.Datum) error {
+	for _, d := range args {
+		if d.Kind() == datum.KindList {
+			if err := c.Reserve(types.FormatBytes(d)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // asText is the cast of a value to text.
 func asText(t types.Type, d datum.Datum) string {
 	if d.Kind() == datum.KindText {
@@ -47,6 +59,9 @@ func asOutput(t types.Type, d datum.Datum) string {
 }
 
 func concatenate(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+	if err := reserveLists(c, args); err != nil {
+		return datum.Null, err
+	}
 	a, b := asText(c.Args[0], args[0]), asText(c.Args[1], args[1])
 	if err := c.Reserve(len(a) + len(b)); err != nil {
 		return datum.Null, err
@@ -72,6 +87,9 @@ func concatWithSeparator(c *builtin.Call, args []datum.Datum) (datum.Datum, erro
 
 // join concatenates the arguments from first on, and skips NULLs.
 func join(c *builtin.Call, args []datum.Datum, first int, separator string) (datum.Datum, error) {
+	if err := reserveLists(c, args); err != nil {
+		return datum.Null, err
+	}
 	out, before := output{call: c}, ""
 	for i := first; i < len(args) && out.err == nil; i++ {
 		if !args[i].IsNull() {

@@ -39,6 +39,9 @@ func convert(c *builtin.Call, conversion byte, t types.Type, d datum.Datum) (str
 	case d.IsNull():
 		return "", nil
 	}
+	if err := reserveLists(c, []datum.Datum{d}); err != nil {
+		return "", err
+	}
 	s := asOutput(t, d)
 	if conversion == 's' {
 		return s, nil
@@ -66,6 +69,9 @@ type formatter struct {
 }
 
 func format(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+	if err := reserveLists(c, args); err != nil {
+		return datum.Null, err
+	}
 	if args[0].IsNull() {
 		return datum.Null, nil
 	}

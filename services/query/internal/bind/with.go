@@ -147,6 +147,8 @@ func (b *binder) recursiveQuery(self cte, q *pg.SelectStmt) (*relation, error) {
 		t := c.expr.Type
 		if t.Is(types.Text) {
 			t = types.Text // later rows may be longer
+		} else if t.IsArray() && t.Elem.Is(types.Text) {
+			t = types.ArrayOf(types.Text)
 		}
 		slot := b.newSlot(self.scope.level, t)
 		r.node.Slots, r.node.Exprs = append(r.node.Slots, slot.Slot), append(r.node.Exprs, c.expr)
