@@ -29,5 +29,6 @@ var Vector = define(Definition{
 		}
 		return datum.Convert(d, catalog.Type{Kind: catalog.Embedding, Dimension: uint16(t.Length)})
 	},
+	Merge:      func(a, b Type) Modifier { return Modifier{Length: max(a.Length, b.Length)} },
 	AppendJSON: func(dst []byte, t Type, d datum.Datum) []byte { return t.Format(dst, d) },
 })

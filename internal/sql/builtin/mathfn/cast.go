@@ -48,7 +48,7 @@ func numberCast(from, to types.Type, widens bool) builtin.Cast {
 	switch {
 	case to.Is(types.Numeric) && from.IsInteger():
 		cast.Eval = func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) { return args[0].ToDecimal(), nil }
-		cast.ResultOf = func(args []builtin.Argument) (types.Type, error) { return integerAsNumeric(args[0].Type), nil }
+		cast.ResultOf = func(args []builtin.Argument) (types.Type, error) { return args[0].Type.AsNumeric(), nil }
 		cast.Engine = "CAST($1 AS DECIMAL(19, 0))"
 		return cast
 	case to.Is(types.Numeric):
@@ -66,13 +66,6 @@ func numberCast(from, to types.Type, widens bool) builtin.Cast {
 		cast.Engine = "CAST($1 AS " + engineNames[to.ID] + ")"
 	}
 	return cast
-}
-
-// integerAsNumeric is the type of an integer that is cast to numeric. The result of a function such as length has the
-// digits of an integer, although it is carried as a bigint.
-func integerAsNumeric(t types.Type) types.Type {
-	t.Wide = t.Long
-	return t.AsNumeric()
 }
 
 func defaultNumeric([]builtin.Argument) (types.Type, error) { return types.DefaultNumeric, nil }

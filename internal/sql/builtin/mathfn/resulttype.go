@@ -90,7 +90,9 @@ func wholeType(args []builtin.Argument) (types.Type, error) {
 
 // roundedType is the result of round or trunc of an integer or a numeric to a number of digits.
 func roundedType(args []builtin.Argument, r datum.Rounding) types.Type {
-	t, digits := integerAsNumeric(args[0].Type), args[1].Value.AsInt()
+	t, digits := args[0].Type, args[1].Value.AsInt()
+	t.Wide = false // a result such as that of length has the digits of an integer
+	t = t.AsNumeric()
 	switch {
 	case !args[1].Constant && args[0].Type.IsInteger():
 		return args[0].Type.Computed()

@@ -102,7 +102,7 @@ func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 		return nil, err
 	}
 	for _, c := range r.columns {
-		b.out.Plan.Output = append(b.out.Plan.Output, c.expr)
+		b.out.Plan.Output = append(b.out.Plan.Output, resultOfWide(source.Stmt.GetSelectStmt(), c.name, c.expr))
 		b.out.Columns = append(b.out.Columns, Column{Name: c.name, Origin: c.origin})
 	}
 	b.out.Plan.Root, b.out.Plan.Slots = r.node, len(b.owners)

@@ -169,7 +169,7 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if e, err = b.cast(e, to); err != nil {
+	if e, err = b.writtenCast(e, to); err != nil {
 		return nil, b.located(err, ast.Location(c.GetArg()))
 	}
 	if to = e.Type; to.Padded || to.DateTime { // released versions show the padding and the name DATETIME for columns only
@@ -240,6 +240,9 @@ func typesOf(exprs []*tree.Expr) []types.Type {
 
 // coerceAll converts expressions in place to their common type. Each keeps its own modifier.
 func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
+	if err := b.booleansAsNumbers(exprs); err != nil {
+		return err
+	}
 	t, other, ok := commonType(typesOf(exprs))
 	if !ok {
 		return b.errorAt(dberr.InvalidSQL, "42804", -1, "%s types %s and %s cannot be matched", construct, t, other)
@@ -249,6 +252,10 @@ func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
 	}
 	for i, e := range exprs {
 		converted, err := b.coerce(e, t, builtin.Implicit)
+		if err != nil && i > 0 && construct == "COALESCE" && isUnknown(e) && t.Category() == types.CategoryNumeric {
+			// Released versions read the text only if it is needed, so coalesce(n, '') works while n is not NULL.
+			converted, err = b.coerce(relabel(e, types.Text), t, builtin.Explicit)
+		}
 		if converted == nil && err == nil {
 			err = b.errorAt(dberr.InvalidSQL, "42846", -1, "%s could not convert type %s to %s", construct, e.Type, t)
 		}

@@ -108,7 +108,11 @@ func (b *binder) condition(s *scope, n *pg.Node, construct string) (*tree.Expr, 
 	if err != nil {
 		return nil, err
 	}
-	condition, err := b.coerce(e, types.Bool, builtin.Assignment)
+	context := builtin.Assignment
+	if e.Type.Category() == types.CategoryNumeric { // released versions accept WHERE 1
+		context = builtin.Explicit
+	}
+	condition, err := b.coerce(e, types.Bool, context)
 	if condition == nil && err == nil {
 		err = b.errorAt(dberr.InvalidSQL, "42804", ast.Location(n), "argument of %s must be type boolean, not type %s", construct, e.Type)
 	}

@@ -1,11 +1,11 @@
 package bind
 
 import (
+	"strconv"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -33,29 +33,21 @@ func literal(c *pg.A_Const) (*tree.Expr, error) {
 
 // number types a numeric literal that the parser did not read as an integer.
 func number(text string) (*tree.Expr, error) {
-	d, err := datum.ParseNumber(text)
-	switch {
-	case err != nil:
-		return nil, err
-	case d.Kind() == datum.KindFloat:
-		return tree.NewConst(d, types.Float8), nil
-	case d.Kind() == datum.KindDecimal:
-		return tree.NewConst(d, numericOf(d)), nil
-	case d.AsInt() == int64(int32(d.AsInt())):
-		return tree.NewConst(d, types.Int4), nil
+	if v, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if v == int64(int32(v)) { // -2147483648, whose digits alone are no integer
+			return tree.NewConst(datum.Int(v), types.Int4), nil
+		}
+		return tree.NewConst(datum.Int(v), types.Int8), nil
 	}
-	return tree.NewConst(d, types.Int8), nil
-}
-
-// numericOf is the narrowest numeric that holds a decimal with a digit before its point.
-func numericOf(d datum.Datum) types.Type {
-	_, _, scale := d.AsDecimal()
-	digits := len(strings.TrimPrefix(d.DecimalBig().String(), "-"))
-	return types.NumericOf(uint8(min(max(digits, int(scale)+1), types.PrecisionMax)), scale)
+	d, err := datum.ParseNumber(text)
+	if d.Kind() != datum.KindDecimal {
+		return tree.NewConst(d, types.Float8), err
+	}
+	return tree.NewConst(d, types.NumericOfConstant(d)), nil
 }
 
 // anyNumeric is the type of a numeric whose value is not known when the statement is bound.
-var anyNumeric = types.NumericOf(catalog.Numeric.Precision, catalog.Numeric.Scale)
+var anyNumeric = types.DefaultNumeric
 
 var paramTypes = map[datum.Kind]types.Type{
 	datum.KindNull: types.Unknown, datum.KindText: types.Unknown, datum.KindBool: types.Bool, datum.KindInt: types.Int8,
@@ -95,7 +87,7 @@ func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 	}
 	d, err := to.Parse(e.Value.AsText())
 	if err == nil && isOpenNumeric {
-		to = numericOf(d)
+		to = types.NumericOfConstant(d)
 	}
 	return tree.NewConst(d, to), err
 }

@@ -61,6 +61,9 @@ func (b *binder) compare(op tree.ExprOp, left, right *tree.Expr) (*tree.Expr, er
 	if err := b.documentOperands(args); err != nil {
 		return nil, err
 	}
+	if err := b.booleansAsNumbers(args); err != nil {
+		return nil, err
+	}
 	if _, _, ok := commonType(typesOf(args)); !ok {
 		if op == tree.NotDistinct {
 			op = tree.Eq

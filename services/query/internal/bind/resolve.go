@@ -25,25 +25,33 @@ type candidate struct {
 
 // call binds a scalar function or an operator with positional arguments.
 func (b *binder) call(name string, args ...*tree.Expr) (*tree.Expr, error) {
-	return b.resolve(name, args, nil)
+	return b.resolve(name, args, nil, false)
 }
 
-// resolve binds a call. argNames are the names of the last arguments.
-func (b *binder) resolve(name string, args []*tree.Expr, argNames []string) (*tree.Expr, error) {
+// resolve binds a call. argNames are the names of the last arguments. withinGroup tells an ordered-set aggregate from
+// another one with the same arguments.
+func (b *binder) resolve(name string, args []*tree.Expr, argNames []string, withinGroup bool) (*tree.Expr, error) {
 	var all []*candidate
 	for _, f := range builtin.Named(name) {
 		if c := arrange(f, args, argNames); c != nil {
 			all = append(all, c)
 		}
 	}
+	if slices.ContainsFunc(all, func(c *candidate) bool { return c.f.OrderedSet == withinGroup }) {
+		all = slices.DeleteFunc(all, func(c *candidate) bool { return c.f.OrderedSet != withinGroup })
+	}
 	var viable []*candidate
 	for level := implicitCasts; level <= fallbackCasts && len(viable) == 0; level++ {
 		viable = slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return !c.accepts(level) })
 	}
-	if viable = best(viable, isOperator(name)); len(viable) != 1 {
+	chosen := best(slices.Clone(viable), isOperator(name))
+	if len(chosen) > 1 {
+		chosen = forUntyped(args, viable)
+	}
+	if len(chosen) != 1 {
 		return nil, b.noSuchFunction(name, args, len(viable) > 1)
 	}
-	return b.apply(viable[0])
+	return b.apply(chosen[0])
 }
 
 func isOperator(name string) bool { return strings.ContainsAny(name, "+-*/<>=~!@#%^&|`?") }
