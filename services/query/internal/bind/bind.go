@@ -134,7 +134,7 @@ func (b *binder) newSlot(owner *level, t types.Type) *tree.Expr {
 
 // errorAt makes an error with a SQLSTATE and a position.
 func (b *binder) errorAt(code dberr.Code, state string, location int32, format string, args ...any) error {
-	return b.source.At(dberr.New(code, format, args...).With(dberr.FieldState, state), location)
+	return b.located(dberr.New(code, format, args...).With(dberr.FieldState, state), location)
 }
 
 // located adds a position to an error that has none.
@@ -143,7 +143,12 @@ func (b *binder) located(err error, location int32) error {
 	if !errors.As(err, &e) || dberr.FieldOf(err, dberr.FieldLine) != "" {
 		return err
 	}
-	return b.source.At(e, location)
+	// At wraps the error, which hides its SQLSTATE.
+	state := e.Field(dberr.FieldState)
+	if err = b.source.At(e, location); state != "" && errors.As(err, &e) {
+		return e.With(dberr.FieldState, state)
+	}
+	return err
 }
 
 func (b *binder) unsupported(location int32, feature string) error {
