@@ -204,6 +204,15 @@ func KindOf(t catalog.Type) Kind {
 	panic(fmt.Sprintf("datum: type kind %d has no datum kind", t.Kind))
 }
 
+// Zero is the smallest or simplest value of a column type that is not NULL.
+func Zero(t catalog.Type) Datum {
+	d := Datum{kind: KindOf(t), scale: t.Scale}
+	if d.kind == KindUUID {
+		return UUID([16]byte{})
+	}
+	return d
+}
+
 // Equal reports whether two values are identical: same kind, same value. NULL equals NULL here; for
 // SQL's comparison use Compare.
 func Equal(a, b Datum) bool { return a == b }

@@ -158,7 +158,7 @@ type parts struct {
 
 // executorOn makes what runs statements, over this role's copy of the catalog or over what an open transaction has made of it.
 func (q *Query) executorOn(view *catalogview.View, p *parts) (*statement.Executor, *systemtable.Tables, error) {
-	pg := &pgcatalog.Catalog{View: view, Size: func(ctx context.Context, id catalog.Identity, t *catalog.Table) (int64, error) {
+	pg := &pgcatalog.Catalog{View: view, NextID: p.nextID, Size: func(ctx context.Context, id catalog.Identity, t *catalog.Table) (int64, error) {
 		stats, err := listing.Stored(ctx, p.storage, id, t)
 		return listing.Bytes(id, t, stats), err
 	}}
@@ -166,7 +166,7 @@ func (q *Query) executorOn(view *catalogview.View, p *parts) (*statement.Executo
 		Cluster: clusterv1.NewClusterServiceClient(q.router.Catalog()), Own: q.own, NodeID: uint32(q.cfg.NodeID),
 		Settings: q.cfg.Settings, Audit: q.audit, More: pg.Tables()})
 	runner, err := exec.New(exec.Config{Catalog: view, Systems: tables, Engine: q.engine, Storage: p.client, Session: pg.Functions, Logger: q.cfg.Logger, Audit: q.audit,
-		NextID: p.nextID, Memory: p.memory, Long: q.long, Force: exec.Force(q.cfg.Engine)})
+		Memory: p.memory, Long: q.long, Force: exec.Force(q.cfg.Engine)})
 	if err != nil {
 		return nil, nil, err
 	}

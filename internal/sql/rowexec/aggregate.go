@@ -23,6 +23,9 @@ type aggregate struct {
 	groups   *store
 	folds    []*fold
 	at       int
+	// sets are the grouping sets, and allKeys the values from which each of them takes its own.
+	sets    [][]int
+	allKeys []datum.Datum
 }
 
 // fold is the state of one aggregate call for all groups.
@@ -46,7 +49,8 @@ func (x *Execution) aggregate(b base, n *tree.Node) (operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{base: b, keyFuncs: funcs, key: x.scratch(len(funcs)), numbers: x.NewKeys(n.Keys...), groups: x.newStore(len(funcs))}
+	a := &aggregate{base: b, keyFuncs: funcs, key: x.scratch(len(funcs)), numbers: x.NewKeys(n.Keys...), groups: x.newStore(len(funcs)),
+		sets: n.Sets, allKeys: x.scratch(len(funcs))}
 	for _, call := range n.Calls {
 		f, err := x.fold(call)
 		if err != nil {
@@ -133,6 +137,15 @@ func (a *aggregate) open() error {
 			return err
 		}
 	}
+	for i, set := range a.sets {
+		if len(set) > 0 {
+			continue
+		}
+		a.chooseSet(i) // the empty set has its group even without rows
+		if _, err := a.group(); err != nil {
+			return err
+		}
+	}
 	if err := drain(a.inputs[0], a.add); err != nil {
 		return err
 	}
@@ -154,27 +167,47 @@ func (a *aggregate) newGroup() error {
 	return a.groups.add(a.key)
 }
 
+func (a *aggregate) chooseSet(i int) {
+	clear(a.key)
+	for _, at := range a.sets[i] {
+		a.key[at] = a.allKeys[at]
+	}
+	a.key[len(a.key)-1] = datum.Int(int64(i + 1))
+}
+
+// group returns the number of the group with the current key.
+func (a *aggregate) group() (int, error) {
+	if len(a.key) == 0 {
+		return 0, nil
+	}
+	group, added, err := a.numbers.Add(a.key...)
+	if err == nil && added {
+		err = a.newGroup()
+	}
+	return group, err
+}
+
 func (a *aggregate) add() error {
-	group := 0
-	if len(a.key) > 0 {
-		err := eval.Into(a.key, a.keyFuncs)
-		if err != nil {
+	if a.sets == nil {
+		if err := eval.Into(a.key, a.keyFuncs); err != nil {
 			return err
 		}
-		var added bool
-		if group, added, err = a.numbers.Add(a.key...); err == nil && added {
-			err = a.newGroup()
-		}
-		if err != nil {
-			return err
-		}
+		return a.addToGroup()
 	}
-	for _, f := range a.folds {
-		if err := f.add(group); err != nil {
-			return err
-		}
+	err := eval.Into(a.allKeys, a.keyFuncs)
+	for i := 0; i < len(a.sets) && err == nil; i++ {
+		a.chooseSet(i)
+		err = cmp.Or(a.addToGroup(), a.x.Env.Step())
 	}
-	return nil
+	return err
+}
+
+func (a *aggregate) addToGroup() error {
+	group, err := a.group()
+	for i := 0; i < len(a.folds) && err == nil; i++ {
+		err = a.folds[i].add(group)
+	}
+	return err
 }
 
 func (a *aggregate) next() (_ bool, err error) {

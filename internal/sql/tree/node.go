@@ -76,6 +76,9 @@ type Node struct {
 	Scan   *Scan     `json:"scan,omitempty"`
 	Count  int       `json:"count,omitempty"`
 	All    bool      `json:"all,omitempty"`
+	// Sets are the grouping sets of an Aggregate that has several, as positions in Keys. The keys that a set leaves out
+	// are NULL, and the last key is replaced by the number of the set, from 1.
+	Sets [][]int `json:"sets,omitempty"`
 	// Store is a slot that changes whenever the rows of a With or a Recursive are replaced. Treating these rows as a
 	// value lets one rule decide when cached results are stale.
 	Store Slot `json:"store,omitempty"`

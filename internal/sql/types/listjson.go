@@ -149,6 +149,10 @@ func appendEscapedBytes(dst []byte, s string) []byte {
 func resultArrayOID(t Type) uint32 {
 	element := t.Base()
 	switch {
+	case t.CatalogOID != 0:
+		return t.CatalogOID
+	case catalog.ArrayOID(element.CatalogOID) != 0:
+		return catalog.ArrayOID(element.CatalogOID)
 	case element.Is(Bytea):
 	case t.Elem.IsArray() || element.Is(Vector):
 		return 0

@@ -50,6 +50,8 @@ type Modifier struct {
 	Exact bool `json:"exact,omitempty"`
 	// Fraction is n+1 for timestamp(n) and time(n) with fewer than six fractional digits, as in catalog.Modifier.
 	Fraction uint8 `json:"fraction,omitempty"`
+	// CatalogOID is the type of pg_catalog that a bigint, a text or an array stands for, such as name or regclass.
+	CatalogOID uint32 `json:"catalog_oid,omitempty"`
 	// DateTime marks a timestamptz that was declared as DATETIME, which has its own name and Arrow type.
 	DateTime bool `json:"datetime,omitempty"`
 }

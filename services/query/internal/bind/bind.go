@@ -22,6 +22,7 @@ import (
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
 )
 
 const (
@@ -53,6 +54,8 @@ type Input struct {
 	Params []datum.Kind
 	// Declared leaves the system columns out of a star.
 	Declared bool
+	// Names, if set, receives the meaning of every name in the text.
+	Names *viewquery.Names
 }
 
 // Query is a bound query.
@@ -102,6 +105,9 @@ func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 		return nil, err
 	}
 	for _, c := range r.columns {
+		if c.expr, err = b.shown(c.expr); err != nil {
+			return nil, err
+		}
 		b.out.Plan.Output = append(b.out.Plan.Output, resultOfWide(source.Stmt.GetSelectStmt(), c.name, c.expr))
 		b.out.Columns = append(b.out.Columns, Column{Name: c.name, Origin: c.origin})
 	}

@@ -69,6 +69,9 @@ func (b *binder) plainCall(s *scope, f *pg.FuncCall, further ...*tree.Expr) (*tr
 		args = append(args, e)
 	}
 	name := ast.FunctionName(f)
+	if e, err := b.catalogCall(name, args); e != nil || err != nil {
+		return e, err
+	}
 	if t, isType, err := types.Named(name, nil); isType && err == nil && len(args) == 1 && len(builtin.Named(name)) == 0 {
 		return b.cast(args[0], t) // date(x)
 	}

@@ -58,6 +58,9 @@ func convertible(from, to types.Type, context builtin.Context) bool {
 // coerce converts an expression to a type without applying the type's modifier: a numeric keeps its own precision. The
 // result is nil if the context allows no such cast.
 func (b *binder) coerce(e *tree.Expr, to types.Type, context builtin.Context) (*tree.Expr, error) {
+	if object, err := b.coerceObject(e, to); object != nil || err != nil {
+		return object, err
+	}
 	from := e.Type
 	switch {
 	case isUnknown(e):
@@ -185,6 +188,9 @@ func (b *binder) typeName(n *pg.TypeName) (types.Type, error) {
 	}
 	name := ast.TypeSpelling(n)
 	t, ok, err := types.Named(name, params)
+	if !ok {
+		t, ok = catalogTypes[name]
+	}
 	if !ok { // a spelling that only column definitions have, such as SERIAL
 		var c catalog.Column
 		if c.Type, err = catalog.ParseType(name, params); err != nil {

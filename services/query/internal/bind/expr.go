@@ -68,6 +68,8 @@ func (b *binder) dispatch(s *scope, n *pg.Node) (*tree.Expr, error) {
 		return b.indirection(s, e.AIndirection.GetArg(), e.AIndirection.GetIndirection())
 	case *pg.Node_SqlvalueFunction:
 		return b.valueFunction(n)
+	case *pg.Node_GroupingFunc:
+		return b.groupingFunc(s, e.GroupingFunc)
 	case *pg.Node_CollateClause:
 		return b.collate(s, e.CollateClause)
 	}

@@ -105,6 +105,10 @@ func (b *binder) aliased(node *tree.Node, it *item, alias *pg.Alias) (source, er
 	}
 	var err error
 	it.columns, err = b.renamed(it.alias, it.columns, alias.GetColnames())
+	for i, c := range it.columns {
+		own := *c
+		own.meaning.Alias, own.meaning.Merged, it.columns[i] = it.alias, false, &own
+	}
 	return source{node: node, names: names{items: []*item{it}, columns: it.columns}}, err
 }
 
@@ -153,8 +157,9 @@ func (b *binder) view(s *scope, view *catalogv1.View, v *pg.RangeVar) (source, e
 		return source{}, b.source.At(dberr.New(dberr.CodeOf(err), "view %s: %w", catalog.ViewName(view), err), v.GetLocation())
 	}
 	for i := range min(len(r.columns), len(view.GetColumns())) {
-		r.columns[i].name = catalog.ViewColumn(view, i)
+		r.columns[i].name, r.columns[i].meaning.ID = catalog.ViewColumn(view, i), uint32(i)+1
 	}
+	b.noteTable(v, viewquery.Table{ID: view.GetId(), Namespace: view.GetNamespace(), Name: view.GetName()}, &item{columns: r.columns})
 	out, err := b.derived(s, r, v.GetRelname(), v.GetAlias())
 	if err == nil && v.GetAlias() == nil {
 		out.items[0].namespace = view.GetNamespace()
@@ -255,6 +260,12 @@ func (b *binder) scan(s *scope, t *Table, v *pg.RangeVar) (source, error) {
 			it.present = c.expr
 		}
 		node.Scan.Columns, node.Slots, it.columns = append(node.Scan.Columns, id), append(node.Slots, c.expr.Slot), append(it.columns, c)
+		if t.System != nil {
+			catalogColumn(c)
+		} else if !c.system && id != catalog.UserIDColumnID {
+			c.meaning.ID = id
+		}
 	}
+	b.noteTable(v, viewquery.Table{ID: version.ID, Namespace: it.namespace, Name: it.alias}, it)
 	return b.aliased(node, it, v.GetAlias())
 }

@@ -18,26 +18,27 @@ type grouping struct {
 	node *tree.Node
 	// input are the slots of the rows being grouped, and keys those of them that are still readable.
 	input, keys tree.SlotSet
-	err         error
+	// setNumber reads the number of the grouping set, if there are several.
+	setNumber *tree.Expr
+	err       error
 }
 
 // group binds GROUP BY and HAVING, and adds the Aggregate if the query has one.
 func (b *binder) group(s *scope, sel *selection, q *pg.SelectStmt) error {
 	g := &grouping{b: b, s: s, node: unary(tree.Aggregate, sel.node), input: sel.node.Defined()}
-	for _, n := range q.GetGroupClause() {
-		if err := g.bindKey(sel, n); err != nil {
-			return err
-		}
+	sets, err := g.sets(sel, q.GetGroupClause())
+	if err != nil {
+		return err
 	}
+	g.useSets(sets, q.GetGroupDistinct())
 	var having *tree.Expr
 	if q.GetHavingClause() != nil {
-		var err error
 		if having, err = b.condition(s, q.GetHavingClause(), "HAVING"); err != nil {
 			return err
 		}
 	}
 	aggregates := &s.level.aggregates
-	if len(q.GetGroupClause()) == 0 && len(aggregates.Calls) == 0 && having == nil {
+	if len(q.GetGroupClause()) == 0 && len(aggregates.Calls) == 0 && having == nil && len(s.level.groupings) == 0 {
 		return nil
 	}
 	for _, c := range sel.columns {
@@ -50,26 +51,14 @@ func (b *binder) group(s *scope, sel *selection, q *pg.SelectStmt) error {
 		g.rewrite(&having)
 	}
 	g.node.Slots, g.node.Calls = append(g.node.Slots, aggregates.Slots...), aggregates.Calls
-	sel.node = filtered(g.node, having)
-	return g.err
+	grouped, err := g.withGroupings()
+	sel.node = filtered(grouped, having)
+	return cmp.Or(g.err, err)
 }
 
-// bindKey binds a term of GROUP BY. A bare name means an input column before it means an entry of the select list.
-func (g *grouping) bindKey(sel *selection, n *pg.Node) error {
-	if set := n.GetGroupingSet(); set != nil {
-		if set.GetKind() == pg.GroupingSetKind_GROUPING_SET_EMPTY {
-			return nil
-		}
-		return g.b.unsupported(set.GetLocation(), "GROUPING SETS, ROLLUP or CUBE")
-	}
-	if row := n.GetRowExpr(); row != nil && row.GetRowFormat() == pg.CoercionForm_COERCE_IMPLICIT_CAST {
-		for _, part := range row.GetArgs() {
-			if err := g.bindKey(sel, part); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
+// bindKey binds a term of GROUP BY, and returns its position among the keys. A bare name means an input column before
+// it means an entry of the select list.
+func (g *grouping) bindKey(sel *selection, n *pg.Node) (int, error) {
 	defer g.s.level.enter("GROUP BY")()
 	var named *column
 	var err error
@@ -81,15 +70,14 @@ func (g *grouping) bindKey(sel *selection, n *pg.Node) error {
 		named.expr, err = g.b.typedExpr(g.s, n)
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for _, slot := range tree.Outer(named.expr).List() {
 		if g.b.owners[slot] == g.s.level && !g.input.Has(slot) {
-			return g.b.errorAt(dberr.InvalidSQL, "42803", ast.Location(n), "aggregate, window and set-returning functions are not allowed in GROUP BY")
+			return 0, g.b.errorAt(dberr.InvalidSQL, "42803", ast.Location(n), "aggregate, window and set-returning functions are not allowed in GROUP BY")
 		}
 	}
-	g.addKey(named.expr)
-	return nil
+	return g.addKey(named.expr), nil
 }
 
 func (g *grouping) isInput(name string) bool {
@@ -98,15 +86,17 @@ func (g *grouping) isInput(name string) bool {
 }
 
 // addKey groups by an expression. A plain column keeps its slot, so subqueries that read it need no rewriting.
-func (g *grouping) addKey(e *tree.Expr) {
+func (g *grouping) addKey(e *tree.Expr) (position int) {
+	if i := slices.IndexFunc(g.node.Keys, func(key *tree.Expr) bool { return tree.Equal(key, e) }); i >= 0 {
+		return i
+	}
 	slot := e
 	if e.Op != tree.Column || !g.input.Has(e.Slot) {
 		slot = g.b.newSlot(g.s.level, e.Type)
-	} else if g.keys.Has(e.Slot) {
-		return
 	}
 	g.keys.Add(slot.Slot)
 	g.node.Keys, g.node.Slots = append(g.node.Keys, e), append(g.node.Slots, slot.Slot)
+	return len(g.node.Keys) - 1
 }
 
 func (g *grouping) rewrite(e **tree.Expr) {
@@ -130,7 +120,7 @@ func (g *grouping) rewrite(e **tree.Expr) {
 func (g *grouping) addDependent(slot tree.Slot) error {
 	name := "?column?"
 	for _, it := range g.s.items {
-		if it.present != nil && it.present.Slot == slot && it.key == nil { // the marker of a padded row
+		if it.present != nil && it.present.Slot == slot && it.key == nil && g.setNumber == nil { // the marker of a padded row
 			g.addKey(it.present)
 			return nil
 		}
@@ -138,7 +128,7 @@ func (g *grouping) addDependent(slot tree.Slot) error {
 			if c.expr.Op != tree.Column || c.expr.Slot != slot {
 				continue
 			}
-			if len(it.key) > 0 && !slices.ContainsFunc(it.key, func(k tree.Slot) bool { return !g.keys.Has(k) }) {
+			if len(it.key) > 0 && g.setNumber == nil && !slices.ContainsFunc(it.key, func(k tree.Slot) bool { return !g.keys.Has(k) }) {
 				g.addKey(c.expr)
 				return nil
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
 )
 
 var joinOps = map[pg.JoinType]tree.NodeOp{
@@ -111,7 +112,7 @@ func (b *binder) mergedColumn(l, r *column, kind pg.JoinType) (*column, error) {
 	if err != nil {
 		return nil, err
 	}
-	shown, c := l, &column{name: l.name, expr: pair[0]}
+	shown, c := l, &column{name: l.name, expr: pair[0], meaning: viewquery.Column{Merged: true}}
 	switch kind {
 	case pg.JoinType_JOIN_RIGHT:
 		shown, c.expr = r, pair[1]

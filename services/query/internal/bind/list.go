@@ -6,6 +6,7 @@ import (
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -99,6 +100,11 @@ func (b *binder) subscript(s *scope, container *tree.Expr, indices *pg.A_Indices
 		return nil, err
 	}
 	if !indices.GetIsSlice() {
+		if catalog.IsVector(container.Type.CatalogOID) { // whose first element has the number 0
+			if high, err = b.call("+", high, tree.NewConst(datum.Int(1), types.Int4)); err != nil {
+				return nil, err
+			}
+		}
 		return b.call("subscript", container, high)
 	}
 	low, err := bound(indices.GetLidx(), math.MinInt32)

@@ -77,8 +77,11 @@ func (b *binder) compare(op tree.ExprOp, left, right *tree.Expr) (*tree.Expr, er
 func (b *binder) comparable(args []*tree.Expr) (err error) {
 	padded := slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Type.Padded })
 	single := slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Type.Is(types.Float4) })
+	object := slices.IndexFunc(args, func(e *tree.Expr) bool { return objectKind(e.Type) != "" })
 	for i, e := range args {
 		switch {
+		case object >= 0 && isUnknown(e):
+			args[i], err = b.cast(e, args[object].Type)
 		case padded && isUnknown(e): // the trailing spaces of a char(n) mean nothing
 			args[i], err = b.cast(e, types.Type{ID: types.Text.ID, Modifier: types.Modifier{Padded: true}})
 		case single && (e.Op == tree.Param && e.Type.Is(types.Float8)): // a real equals the number that was written to it

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
 )
 
 // column is a column that can be named.
@@ -23,6 +24,8 @@ type column struct {
 	scan   *tree.Scan
 	// system marks _seq and its kind, which a star may leave out.
 	system bool
+	// meaning is how the stored query of a view refers to it.
+	meaning viewquery.Column
 }
 
 // item is an entry of FROM, by the name that qualifies its columns.
@@ -62,6 +65,7 @@ type level struct {
 	allowsWindows, allowsSets bool
 
 	aggregates tree.Node
+	groupings  []groupingCall
 	windows    []*tree.Node
 	windowDefs map[string]*pg.WindowDef
 	// expansions are the set-returning calls by their depth of nesting, and setDepth the depth of each result.
@@ -154,19 +158,20 @@ func (b *binder) columnRef(s *scope, ref *pg.ColumnRef) (*column, error) {
 		if err != nil {
 			return nil, err
 		}
-		return b.wholeRow(it)
+		return b.wholeRow(it, location)
 	}
 	c, err := b.lookUp(s, parts, location)
 	switch {
 	case err != nil:
 		return nil, err
 	case c != nil:
+		b.noteColumn(c, location)
 		if c.system && c.name == catalog.DeletedColumn && b.owners[c.expr.Slot].clause == "WHERE" {
 			c.scan.IncludeDeleted = true
 		}
 		return c, nil
 	case len(parts) == 1 && s.findItem(parts) != nil:
-		return b.wholeRow(s.findItem(parts))
+		return b.wholeRow(s.findItem(parts), location)
 	case len(parts) == 1:
 		return nil, b.errorAt(dberr.ColumnNotFound, "42703", location, "column \"%s\" does not exist", parts[0])
 	}
@@ -174,7 +179,10 @@ func (b *binder) columnRef(s *scope, ref *pg.ColumnRef) (*column, error) {
 }
 
 // wholeRow is the record of an item's declared columns.
-func (b *binder) wholeRow(it *item) (*column, error) {
+func (b *binder) wholeRow(it *item, location int32) (*column, error) {
+	for _, c := range it.columns {
+		b.noteColumn(c, location)
+	}
 	if it.whole != nil {
 		return &column{name: it.alias, expr: it.whole}, nil
 	}
@@ -222,6 +230,7 @@ func (b *binder) star(s *scope, ref *pg.ColumnRef) ([]*column, error) {
 	var out []*column
 	for _, c := range columns {
 		if !c.system || !b.Declared {
+			b.noteColumn(c, ref.GetLocation())
 			out = append(out, &column{name: c.name, expr: c.expr, origin: c.origin})
 		}
 	}

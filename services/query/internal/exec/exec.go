@@ -17,13 +17,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/audit"
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/explain"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/planner"
@@ -62,8 +65,6 @@ type Config struct {
 	Logger *slog.Logger
 	// Audit is told, too; it may be nil.
 	Audit *audit.Log
-	// NextID generates snowflake ids.
-	NextID func() int64
 	// Memory limits the plans that run in the query role, and Long schedules them. Both may be nil.
 	Memory *budget.Pool
 	Long   *longwork.Queue
@@ -166,14 +167,22 @@ func (r *Runner) Describe(ctx context.Context, env plan.Env, sel *sqlfront.Selec
 	return described(schema, b.Output), nil
 }
 
-// Explain draws the plan of a SELECT.
+// Explain describes the plan of a SELECT.
 func (r *Runner) Explain(ctx context.Context, env plan.Env, sel *sqlfront.Select) ([]string, error) {
 	state := r.Catalog.State()
-	b, err := r.bind(ctx, state, &env, sel)
+	p, err := r.prepare(ctx, state, &env, sel)
+	if p == nil && err == nil {
+		_, err = bind.Select(ctx, r.bindInput(state, &env, sel), sel.Tree)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return b.Explain(state.Shards.Shards(), &predicate.Env{NowUS: env.NowUS, UserID: env.Identity.UserID, Role: env.Identity.Role}), nil
+	req, err := r.planRequest(ctx, state, &env, p)
+	if err != nil {
+		return nil, err
+	}
+	return explain.Lines(explain.Input{Query: p.Query, Beside: req != nil, Shards: state.Shards.Shards(),
+		Value: func(e *tree.Expr) (datum.Datum, bool) { return fixedValue(ctx, &env, e) }}), nil
 }
 
 // ScanTable reads what the caller sees of a table; the request holds what to read, and is addressed here. UPDATE

@@ -14,7 +14,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
@@ -71,19 +70,10 @@ func (x *localExecution) start(ctx context.Context, checkpoint func(steps int64)
 	env := functionEnv(ctx, x.env)
 	env.Budget, env.Checkpoint = x.runner.Memory.Begin(env.Identity.UserID), checkpoint
 	if x.prepared.needsSession && x.runner.Session != nil {
-		env.Session = session{Session: x.runner.Session(ctx, x.env), nextID: x.runner.NextID}
+		env.Session = x.runner.Session(ctx, x.env)
 	}
 	return x.Start(env, x.env.Params)
 }
-
-// session is what functions that declare NeedsSession can ask.
-type session struct {
-	function.Session
-	nextID func() int64
-}
-
-// NextID implements idfn.Generator.
-func (s session) NextID() int64 { return s.nextID() }
 
 func (x *localExecution) end() {
 	err := x.Close()

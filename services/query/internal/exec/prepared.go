@@ -12,7 +12,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
@@ -66,18 +65,15 @@ type preparedKey struct {
 // prepare returns the plan of a SELECT and checks the caller's privileges. The plan is nil for a statement that the
 // binder leaves to the rewriter.
 func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*prepared, error) {
-	kinds := make([]datum.Kind, len(env.Params))
-	key := preparedKey{text: sel.Text(), namespace: env.Namespace, staged: env.Staged(), declared: sel.Declared || env.Declared}
-	var name []byte
+	kinds := make([]byte, len(env.Params))
 	for i, d := range env.Params {
-		kinds[i], name = d.Kind(), append(name, byte(d.Kind()))
+		kinds[i] = byte(d.Kind())
 	}
-	key.kinds = string(name)
+	key := preparedKey{text: sel.Text(), namespace: env.Namespace, kinds: string(kinds), staged: env.Staged(), declared: sel.Declared || env.Declared}
 	p, ok := r.prepared.Get(key)
 	if !ok || !p.current(state) {
 		var err error
-		in := bind.Input{State: state, Systems: r.Systems, Namespace: env.Namespace, Identity: env.Identity, Params: kinds, Declared: key.declared}
-		if p, err = newPrepared(ctx, in, sel, optimize.Options{Staged: key.staged}); err != nil {
+		if p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, optimize.Options{Staged: key.staged}); err != nil {
 			if r.Force == ForceRows || ctx.Err() != nil || dberr.Is(err, dberr.LimitExceeded) {
 				return nil, err
 			}
@@ -88,6 +84,14 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 		}
 	}
 	return p, p.authorize(env)
+}
+
+func (r *Runner) bindInput(state *catalogview.State, env *plan.Env, sel *sqlfront.Select) bind.Input {
+	in := bind.Input{State: state, Systems: r.Systems, Namespace: env.Namespace, Identity: env.Identity, Declared: sel.Declared || env.Declared}
+	for _, d := range env.Params {
+		in.Params = append(in.Params, d.Kind())
+	}
+	return in
 }
 
 func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, options optimize.Options) (*prepared, error) {

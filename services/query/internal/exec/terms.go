@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/eval"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -14,26 +14,6 @@ import (
 )
 
 // The terms of a tree.Scan become the filter of a scan request, which policies and partitioning also read.
-
-// termFilter is the condition of terms with their values; nil for none.
-func termFilter(terms []tree.Term, values []datum.Datum) *exprv1.Expr {
-	all := make([]*exprv1.Expr, len(terms))
-	for i, t := range terms {
-		args := []*exprv1.Expr{predicate.Column(t.Column)}
-		switch t.Op {
-		case tree.IsNull:
-			all[i] = predicate.Call("is null", args...)
-		case tree.In:
-			for _, d := range values[i].Elements() {
-				args = append(args, predicate.Literal(d))
-			}
-			all[i] = predicate.Call("in", args...)
-		default:
-			all[i] = predicate.Call(string(t.Op), append(args, predicate.Literal(values[i]))...)
-		}
-	}
-	return predicate.And(all...)
-}
 
 // listedValuesMax bounds the values of IN that are sent in a filter. Rows are checked against longer lists here.
 const listedValuesMax = 4096
@@ -51,15 +31,26 @@ func fixedFilter(ctx context.Context, env *plan.Env, scan *tree.Scan) *exprv1.Ex
 	var terms []tree.Term
 	var values []datum.Datum
 	for _, t := range scan.Terms {
-		if !isFixed(t) {
-			continue
-		}
-		if d, err := eval.Once(t.Value, functionEnv(ctx, env), env.Params); err == nil && sendable(t, d) {
+		if d, ok := fixedValue(ctx, env, t.Value); ok && sendable(t, d) {
 			terms, values = append(terms, t), append(values, d)
 		}
 	}
-	return termFilter(terms, values)
+	return plan.TermFilter(terms, values)
 }
+
+// fixedValue evaluates an expression before the statement starts, if that is possible.
+func fixedValue(ctx context.Context, env *plan.Env, e *tree.Expr) (d datum.Datum, ok bool) {
+	if !isFixed(tree.Term{Value: e}) {
+		return d, false
+	}
+	functions := functionEnv(ctx, env)
+	functions.Budget = previewMemory.Begin("")
+	d, err := eval.Once(e, functions, env.Params)
+	return d, err == nil
+}
+
+// previewMemory limits the values that are evaluated ahead of their statement.
+var previewMemory = budget.NewPool(budget.Limits{Statement: 4 << 20})
 
 func functionEnv(ctx context.Context, env *plan.Env) builtin.Env {
 	return builtin.Env{Context: ctx, Identity: env.Identity, Namespace: env.Namespace, NowUS: env.NowUS}

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
@@ -22,8 +23,10 @@ func (r *Runner) View(ctx context.Context, env plan.Env, s *sqlfront.CreateView)
 		return nil, err
 	}
 	state := r.Catalog.State()
-	names, err := r.planner.Names(state, &env, s.Query)
-	if err != nil {
+	in := r.bindInput(state, &env, s.Query)
+	names := &viewquery.Names{Tables: map[int32]viewquery.Table{}, Columns: map[int32][]viewquery.Column{}}
+	in.Names = names
+	if _, err := bind.Select(ctx, in, s.Query.Tree); err != nil {
 		return nil, err
 	}
 	v := &catalogv1.View{}

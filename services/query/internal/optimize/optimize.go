@@ -151,7 +151,7 @@ func splitFor(n *tree.Node, conditions []*tree.Expr) (below, above []*tree.Expr)
 				keys.Add(key.Slot)
 			}
 		}
-		if barred = n.Defined().Without(keys); len(n.Keys) == 0 {
+		if barred = n.Defined().Without(keys); len(n.Keys) == 0 || n.Sets != nil {
 			return nil, conditions
 		}
 	default:

@@ -175,7 +175,7 @@ func readObject(s *Session, a []datum.Datum) (datum.Datum, error) {
 			oid = ownerOID
 		}
 	}
-	if oid == 0 && len(a) > 2 {
+	if oid == 0 && len(a) > 2 && (a[2].Kind() == datum.KindText || a[2].AsBool()) {
 		return datum.Null, nil
 	}
 	if oid == 0 {

@@ -31,6 +31,8 @@ type Catalog struct {
 	View *catalogview.View
 	// Size is the bytes of a table that an account may know of, for pg_table_size.
 	Size func(ctx context.Context, id catalog.Identity, t *catalog.Table) (int64, error)
+	// NextID generates snowflake ids.
+	NextID func() int64
 }
 
 // Functions is Session for the functions of a statement.

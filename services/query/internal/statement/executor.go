@@ -35,10 +35,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ddl"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/dml"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/explain"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/fleet"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/listing"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/maintenance"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/subscriptionplan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/topics"
@@ -350,7 +350,7 @@ func (e *Executor) noteSlow(ctx context.Context, c *call, s sqlfront.Statement, 
 	if query, ok := s.(*sqlfront.Select); ok {
 		lines, _ := e.Runner.Explain(ctx, c.env(), query) // one that cannot be planned any more has no hint
 		for _, line := range lines {
-			if hint, ok := strings.CutPrefix(line, plan.HintPrefix); ok {
+			if hint, ok := strings.CutPrefix(line, explain.HintPrefix); ok {
 				attrs = append(attrs, "hint", hint)
 			}
 		}

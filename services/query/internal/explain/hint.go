@@ -1,17 +1,13 @@
-package plan
+package explain
 
 import (
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/indexuse"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
-
-// HintPrefix begins the lines of a plan that say what would make it faster.
-const HintPrefix = "Hint: "
 
 // reading is how a scan finds its rows. The storage role decides by the same rules.
 type reading struct {
@@ -19,14 +15,6 @@ type reading struct {
 	filter *exprv1.Expr
 	order  []*exprv1.OrderBy
 	limit  uint64
-}
-
-// reading is nil for a scan that cannot use indexes.
-func (b *BoundScan) reading(env *predicate.Env) *reading {
-	if b.Table == nil || b.Table.Kind == catalog.StreamTable || b.AllUsers || b.IncludeDeleted || b.Empty {
-		return nil
-	}
-	return &reading{table: b.Table, filter: predicate.WithStatement(b.Filter, env), order: b.Order, limit: b.Limit}
 }
 
 func (r *reading) use(t *catalog.Table) *indexuse.Use {
