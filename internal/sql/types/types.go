@@ -247,7 +247,7 @@ func (t Type) Merge(other Type) Type {
 	case merge != nil:
 		t.Modifier = merge(t, other)
 	case t.Modifier != other.Modifier:
-		t.Modifier = Modifier{}
+		t.Modifier = Modifier{DateTime: t.DateTime || other.DateTime}
 	}
 	return t
 }

@@ -12,6 +12,8 @@ import (
 	"context"
 	"errors"
 
+	pg "github.com/pganalyze/pg_query_go/v6"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
@@ -94,11 +96,13 @@ type binder struct {
 	// owners has the query level that each slot belongs to.
 	owners []*level
 	steps  int
+	// literals are the positions of the string literals, for the errors of reading them as another type.
+	literals map[*tree.Expr]int32
 }
 
 // Select binds a query. The parse tree is not changed.
 func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
-	b := &binder{Input: in, ctx: ctx, source: source}
+	b := &binder{Input: in, ctx: ctx, source: source, literals: map[*tree.Expr]int32{}}
 	b.out = &Query{Plan: &tree.Plan{Version: tree.Version}, ParamTypes: make([]types.Type, len(in.Params))}
 	r, err := b.resolvedQuery(source.Stmt.GetSelectStmt(), nil)
 	if err != nil {
@@ -146,7 +150,7 @@ func (b *binder) errorAt(code dberr.Code, state string, location int32, format s
 // located adds a position to an error that has none.
 func (b *binder) located(err error, location int32) error {
 	var e *dberr.Error
-	if !errors.As(err, &e) || dberr.FieldOf(err, dberr.FieldLine) != "" {
+	if !errors.As(err, &e) || dberr.FieldOf(err, dberr.FieldLine) != "" || e.Code() == dberr.PermissionDenied {
 		return err
 	}
 	// At wraps the error, which hides its SQLSTATE.
@@ -155,6 +159,17 @@ func (b *binder) located(err error, location int32) error {
 		return e.With(dberr.FieldState, state)
 	}
 	return err
+}
+
+// within is located for the start of a node, which takes a walk over the node to find.
+func (b *binder) within(err error, n *pg.Node) error {
+	if err == nil || dberr.FieldOf(err, dberr.FieldLine) != "" {
+		return err
+	}
+	if operator := n.GetAExpr(); operator != nil {
+		return b.located(err, operator.GetLocation())
+	}
+	return b.located(err, ast.Location(n))
 }
 
 func (b *binder) unsupported(location int32, feature string) error {

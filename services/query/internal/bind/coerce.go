@@ -173,12 +173,13 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 		return nil, err
 	}
 	if e, err = b.writtenCast(e, to); err != nil {
-		return nil, b.located(err, ast.Location(c.GetArg()))
+		return nil, b.within(err, c.GetArg())
 	}
 	if to = e.Type; to.Padded || to.DateTime { // released versions show the padding and the name DATETIME for columns only
 		to.Modifier = types.Modifier{}
 	}
 	return relabel(e, to), nil
+
 }
 
 func (b *binder) typeName(n *pg.TypeName) (types.Type, error) {

@@ -20,7 +20,10 @@ func (b *binder) expr(s *scope, n *pg.Node) (*tree.Expr, error) {
 	}
 	e, err := b.dispatch(s, n)
 	if err != nil {
-		return nil, b.located(err, ast.Location(n))
+		return nil, b.within(err, n)
+	}
+	if c := n.GetAConst(); c.GetSval() != nil {
+		b.literals[e] = c.GetLocation()
 	}
 	return e, nil
 }
@@ -118,7 +121,7 @@ func (b *binder) condition(s *scope, n *pg.Node, construct string) (*tree.Expr, 
 	if condition == nil && err == nil {
 		err = b.errorAt(dberr.InvalidSQL, "42804", ast.Location(n), "argument of %s must be type boolean, not type %s", construct, e.Type)
 	}
-	return condition, b.located(err, ast.Location(n))
+	return condition, b.within(err, n)
 }
 
 var boolOps = map[pg.BoolExprType]tree.ExprOp{pg.BoolExprType_AND_EXPR: tree.And, pg.BoolExprType_OR_EXPR: tree.Or, pg.BoolExprType_NOT_EXPR: tree.Not}

@@ -40,20 +40,20 @@ func (b *binder) fromList(s *scope, list []*pg.Node) (source, error) {
 			continue
 		}
 		all.node = &tree.Node{Op: tree.InnerJoin, Inputs: []*tree.Node{all.node, next.node}}
-		if all.names, err = b.combine(all.names, next.names, ast.Location(n)); err != nil {
+		if all.names, err = b.combine(all.names, next.names, n); err != nil {
 			return all, err
 		}
 	}
 	return all, nil
 }
 
-func (b *binder) combine(left, right names, location int32) (names, error) {
+func (b *binder) combine(left, right names, entry *pg.Node) (names, error) {
 	for _, it := range right.items {
 		clashes := func(other *item) bool {
 			return other.alias == it.alias && it.alias != "" && (other.namespace == it.namespace || other.namespace == "" || it.namespace == "")
 		}
 		if slices.ContainsFunc(left.items, clashes) {
-			return left, b.errorAt(dberr.InvalidSQL, "42712", location, "table name \"%s\" specified more than once", it.alias)
+			return left, b.errorAt(dberr.InvalidSQL, "42712", ast.Location(entry), "table name \"%s\" specified more than once", it.alias)
 		}
 	}
 	all := names{items: slices.Concat(left.items, right.items), columns: slices.Concat(left.columns, right.columns)}
@@ -153,6 +153,9 @@ func (b *binder) view(s *scope, view *catalogv1.View, v *pg.RangeVar) (source, e
 		return source{}, err
 	}
 	r, err := b.resolvedQuery(q, nil)
+	if dberr.Is(err, dberr.PermissionDenied) {
+		return source{}, err
+	}
 	if err != nil {
 		return source{}, b.source.At(dberr.New(dberr.CodeOf(err), "view %s: %w", catalog.ViewName(view), err), v.GetLocation())
 	}
@@ -164,7 +167,7 @@ func (b *binder) view(s *scope, view *catalogv1.View, v *pg.RangeVar) (source, e
 	if err == nil && v.GetAlias() == nil {
 		out.items[0].namespace = view.GetNamespace()
 	}
-	return out, err
+	return out, b.located(err, v.GetLocation())
 }
 
 func (b *binder) findTable(v *pg.RangeVar) (*Table, error) {
@@ -181,7 +184,7 @@ func (b *binder) findTable(v *pg.RangeVar) (*Table, error) {
 		t.Stored, found = b.State.Table(namespace, name)
 	}
 	if !found {
-		return nil, b.source.ErrorAt(dberr.TableNotFound, v.GetLocation(), "relation \"%s.%s\" does not exist", namespace, name)
+		return nil, b.errorAt(dberr.TableNotFound, "42P01", v.GetLocation(), "relation \"%s.%s\" does not exist", namespace, name)
 	}
 	if t.Stored != nil && !t.Stored.Kind.PerUser() {
 		return t, access.Read(b.Identity, t.Stored)

@@ -25,16 +25,16 @@ func (b *binder) join(s, lateral *scope, j *pg.JoinExpr) (source, error) {
 	if err != nil {
 		return right, err
 	}
-	kind, location := j.GetJointype(), ast.Location(j.GetRarg())
+	kind := j.GetJointype()
 	keepsRight := kind == pg.JoinType_JOIN_RIGHT || kind == pg.JoinType_JOIN_FULL
 	if keepsRight && right.node.Outer().Meets(left.node.Defined()) {
-		return right, b.errorAt(dberr.InvalidSQL, "42P10", location, "the join type must be INNER or LEFT for a LATERAL reference")
+		return right, b.errorAt(dberr.InvalidSQL, "42P10", ast.Location(j.GetRarg()), "the join type must be INNER or LEFT for a LATERAL reference")
 	}
 	out := source{node: &tree.Node{Op: joinOps[kind], Inputs: []*tree.Node{left.node, right.node}}}
 	if kind == pg.JoinType_JOIN_RIGHT {
 		slices.Reverse(out.node.Inputs)
 	}
-	if out.names, err = b.combine(left.names, right.names, location); err != nil {
+	if out.names, err = b.combine(left.names, right.names, j.GetRarg()); err != nil {
 		return out, err
 	}
 	if j.GetQuals() != nil {

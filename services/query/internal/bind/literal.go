@@ -86,6 +86,9 @@ func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 		return b.movingTime(strings.ToLower(strings.TrimSpace(e.Value.AsText())), to)
 	}
 	d, err := to.Parse(e.Value.AsText())
+	if location, written := b.literals[e]; err != nil && written {
+		return nil, b.located(err, location)
+	}
 	if err == nil && isOpenNumeric {
 		to = types.NumericOfConstant(d)
 	}

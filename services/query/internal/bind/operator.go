@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -58,19 +59,34 @@ func (b *binder) operator(name string, args ...*tree.Expr) (*tree.Expr, error) {
 // compare binds a comparison, which exists for every type.
 func (b *binder) compare(op tree.ExprOp, left, right *tree.Expr) (*tree.Expr, error) {
 	args := []*tree.Expr{left, right}
-	if err := b.documentOperands(args); err != nil {
-		return nil, err
-	}
-	if err := b.booleansAsNumbers(args); err != nil {
+	if err := cmp.Or(b.documentOperands(args), b.booleansAsNumbers(args), b.adaptParams(args)); err != nil {
 		return nil, err
 	}
 	if _, _, ok := commonType(typesOf(args)); !ok {
-		if op == tree.NotDistinct {
-			op = tree.Eq
-		}
-		return nil, b.noSuchFunction(string(op), args, false)
+		return nil, b.errorAt(dberr.InvalidArgument, "42883", -1, "cannot compare %s with %s: cast one of them", args[0].Type, args[1].Type)
 	}
 	return tree.NewCondition(op, args...), b.comparable(args)
+}
+
+// adaptParams converts the parameters that have no common type with the first other operand. JSON has few types, so
+// clients send a number for a text or a timestamp. An integer literal may stand for a timestamp too.
+func (b *binder) adaptParams(args []*tree.Expr) (err error) {
+	at := slices.IndexFunc(args, func(e *tree.Expr) bool { return e.Op != tree.Param && e.Op != tree.Const })
+	for i := 0; at >= 0 && i < len(args) && err == nil; i++ {
+		e, to := args[i], args[at].Type
+		if _, _, ok := commonType([]types.Type{e.Type, to}); ok || e.Op != tree.Param && e.Op != tree.Const {
+			continue
+		}
+		switch to.Modifier = (types.Modifier{}); {
+		case isInteger(e.Type) && to.Category() == types.CategoryDateTime:
+			args[i], err = b.call("from_units", e, tree.NewConst(datum.Zero(to.ResultColumn("").Type), to))
+		case e.Op == tree.Param && to.Category() != types.CategoryNumeric:
+			if e, err = b.cast(e, types.Text); err == nil {
+				args[i], err = b.cast(e, to)
+			}
+		}
+	}
+	return err
 }
 
 // comparable converts the operands of comparisons in place to a common type.
@@ -137,6 +153,9 @@ func (b *binder) between(value, low, high *tree.Expr, symmetric bool) (*tree.Exp
 // inList binds value IN (list). Items without a common type are compared one by one.
 func (b *binder) inList(value *tree.Expr, list []*tree.Expr) (*tree.Expr, error) {
 	args := append([]*tree.Expr{value}, list...)
+	if err := b.adaptParams(args); err != nil {
+		return nil, err
+	}
 	if _, _, ok := commonType(typesOf(args)); ok && len(list) > 1 {
 		if err := b.comparable(args); err != nil {
 			return nil, err

@@ -63,6 +63,8 @@ type level struct {
 	clause string
 	// allowsWindows and allowsSets say whether window and set-returning functions may stand here.
 	allowsWindows, allowsSets bool
+	// showsSystem says that a star includes the system columns, as it does in the result of the statement itself.
+	showsSystem bool
 
 	aggregates tree.Node
 	groupings  []groupingCall
@@ -229,7 +231,7 @@ func (b *binder) star(s *scope, ref *pg.ColumnRef) ([]*column, error) {
 	}
 	var out []*column
 	for _, c := range columns {
-		if !c.system || !b.Declared {
+		if !c.system || s.level.showsSystem {
 			b.noteColumn(c, ref.GetLocation())
 			out = append(out, &column{name: c.name, expr: c.expr, origin: c.origin})
 		}

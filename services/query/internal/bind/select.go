@@ -94,6 +94,8 @@ func (b *binder) simpleSelect(s *scope, q *pg.SelectStmt) (*relation, error) {
 		return nil, err
 	}
 	s.level.allowsWindows, s.level.allowsSets = true, true
+	s.level.showsSystem = !b.Declared && q == b.source.Stmt.GetSelectStmt() &&
+		len(q.GetGroupClause()) == 0 && q.GetHavingClause() == nil && len(q.GetDistinctClause()) == 0
 	if sel.columns, err = b.targets(inner, q.GetTargetList()); err != nil {
 		return nil, err
 	}
@@ -192,8 +194,31 @@ func (b *binder) orderAndDistinct(s *scope, sel *selection, q *pg.SelectStmt) er
 		}
 		sel.distinct = append(sel.distinct, c)
 	}
+	return b.orderByDistinct(sel, q)
+}
+
+// orderByDistinct makes ORDER BY begin with the expressions of DISTINCT ON. PostgreSQL sorts by them, and programs rely
+// on that order.
+func (b *binder) orderByDistinct(sel *selection, q *pg.SelectStmt) error {
+	leading := 0
+	for leading < len(sel.order) && slices.ContainsFunc(sel.distinct, sel.order[leading].sorts) {
+		leading++
+	}
+	other := leading < len(sel.order)
+	for _, c := range sel.distinct {
+		switch {
+		case slices.ContainsFunc(sel.order[:leading], func(o ordered) bool { return o.sorts(c) }):
+		case other:
+			return b.errorAt(dberr.InvalidSQL, "42P10", ast.Location(q.GetSortClause()[leading]),
+				"SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
+		default:
+			sel.order = append(sel.order, ordered{column: c})
+		}
+	}
 	return nil
 }
+
+func (o ordered) sorts(c *column) bool { return tree.Equal(o.column.expr, c.expr) }
 
 // sortKey reads the direction of an ORDER BY term.
 func (b *binder) sortKey(by *pg.SortBy, e *tree.Expr) (tree.SortKey, error) {
@@ -316,5 +341,5 @@ func (b *binder) rowCount(s *scope, n *pg.Node, clause string) (*tree.Expr, erro
 	if count == nil && err == nil {
 		err = b.errorAt(dberr.InvalidSQL, "42804", ast.Location(n), "argument of %s must be type bigint, not type %s", clause, e.Type)
 	}
-	return count, b.located(err, ast.Location(n))
+	return count, b.within(err, n)
 }

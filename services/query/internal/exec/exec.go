@@ -114,6 +114,7 @@ func New(cfg Config) (*Runner, error) {
 
 // Select runs a SELECT. Each of its scans reads when the engine gets to it; see SelectWhole.
 func (r *Runner) Select(ctx context.Context, env plan.Env, sel *sqlfront.Select) (Rows, error) {
+	env.Unpadded = true
 	return r.start(ctx, &env, sel, nil)
 }
 

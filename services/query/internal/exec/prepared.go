@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/optimize"
@@ -58,8 +59,8 @@ type prepared struct {
 }
 
 type preparedKey struct {
-	text, namespace, kinds string
-	staged, declared       bool
+	text, namespace, kinds     string
+	staged, declared, unpadded bool
 }
 
 // prepare returns the plan of a SELECT and checks the caller's privileges. The plan is nil for a statement that the
@@ -69,11 +70,12 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 	for i, d := range env.Params {
 		kinds[i] = byte(d.Kind())
 	}
-	key := preparedKey{text: sel.Text(), namespace: env.Namespace, kinds: string(kinds), staged: env.Staged(), declared: sel.Declared || env.Declared}
+	key := preparedKey{text: sel.Text(), namespace: env.Namespace, kinds: string(kinds), staged: env.Staged(),
+		declared: sel.Declared || env.Declared, unpadded: env.Unpadded}
 	p, ok := r.prepared.Get(key)
 	if !ok || !p.current(state) {
 		var err error
-		if p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, optimize.Options{Staged: key.staged}); err != nil {
+		if p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, key); err != nil {
 			if r.Force == ForceRows || ctx.Err() != nil || dberr.Is(err, dberr.LimitExceeded) {
 				return nil, err
 			}
@@ -94,10 +96,10 @@ func (r *Runner) bindInput(state *catalogview.State, env *plan.Env, sel *sqlfron
 	return in
 }
 
-func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, options optimize.Options) (*prepared, error) {
+func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, key preparedKey) (*prepared, error) {
 	q, err := bind.Select(ctx, in, sel.Tree)
 	if err == nil {
-		err = optimize.Query(ctx, q, options)
+		err = optimize.Query(ctx, q, optimize.Options{Staged: key.staged})
 	}
 	if err != nil {
 		return nil, err
@@ -106,6 +108,11 @@ func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, optio
 	p.state.Store(in.State)
 	if err := p.shown.Once(p.describe); err != nil {
 		return nil, err
+	}
+	for i, e := range q.Plan.Output {
+		if e.Type.Padded && key.unpadded {
+			q.Plan.Output[i] = &tree.Expr{Op: tree.Relabel, Type: types.Text, Args: []*tree.Expr{e}}
+		}
 	}
 	q.Plan.Walk(func(n *tree.Node) {
 		if n.Op == tree.TableScan {

@@ -39,6 +39,7 @@ type joinGraph struct {
 const searchedMembersMax = 10
 
 func (o *optimizer) joins(n *tree.Node, d demand) (_ *tree.Node, ordered bool) {
+	d.joined = true
 	g := &joinGraph{optimizer: o, all: n.Defined()}
 	movable, volatile := partition(g.flatten(n, d.conditions), func(c *tree.Expr) bool { return !c.Volatile() })
 	for _, c := range movable {
@@ -219,7 +220,7 @@ func (g *joinGraph) attach(outer *tree.Node, joined tree.SlotSet, m *member, con
 	} else {
 		hash := &tree.Node{Op: tree.Hash, All: volatile(m.node)}
 		hash.Keys, hash.Exprs, n.Exprs = equalities(a.linking, m.defines)
-		inner, _ := g.plan(m.node, demand{conditions: a.own, anyOrder: d.anyOrder, repeated: d.repeated})
+		inner, _ := g.plan(m.node, demand{conditions: a.own, anyOrder: d.anyOrder, repeated: d.repeated, joined: true})
 		hash.Inputs, n.Inputs[1] = []*tree.Node{inner}, hash
 	}
 	if !m.optional {

@@ -29,11 +29,13 @@ type optimizer struct {
 	Options
 	// planned are the subqueries that are done.
 	planned map[*tree.Expr]bool
+	// slots is the size of the frame.
+	slots *int
 }
 
 // Query rewrites the plan of q in place.
 func Query(ctx context.Context, q *bind.Query, options Options) error {
-	o := &optimizer{ctx: ctx, tables: q.Tables, Options: options, planned: map[*tree.Expr]bool{}}
+	o := &optimizer{ctx: ctx, tables: q.Tables, Options: options, slots: &q.Plan.Slots, planned: map[*tree.Expr]bool{}}
 	p := q.Plan
 	p.Root, _ = o.plan(p.Root, demand{})
 	top := &tree.Node{Op: tree.Project, Inputs: []*tree.Node{p.Root}, Exprs: p.Output}
@@ -64,6 +66,8 @@ type demand struct {
 	anyOrder bool
 	// repeated says that the subtree is restarted for each row of an outer query or join.
 	repeated bool
+	// joined says that the subtree is an input of a join, whose rows have no promised order.
+	joined bool
 }
 
 // whole is the demand of an operator that reads all of its input.

@@ -182,11 +182,33 @@ func (o *optimizer) scan(n *tree.Node, d demand) (_ *tree.Node, ordered bool) {
 		n.Limit, n.Offset, n.Scan.Exact = d.limit, d.offset, exact
 	}
 	n.Scan.AnyOrder = d.anyOrder && !ordered
+	if t := s.table; t.Stored != nil && !t.AllUsers && !o.oneSource(s, terms) && len(d.order) == 0 && !d.anyOrder && !d.repeated && !d.joined {
+		return o.sortedByKey(s, filter(n, rest), d), false
+	}
 	if len(keys) == 0 {
 		return filter(n, rest), ordered
 	}
 	correlated, own := partition(rest, func(c *tree.Expr) bool { return !tree.Outer(c).Without(s.slots).Empty() })
 	return filter(&tree.Node{Op: tree.Hash, Inputs: []*tree.Node{filter(n, own)}, Keys: keys, Exprs: probes}, correlated), ordered
+}
+
+// sortedByKey restores the order of the primary key, which a table's rows have without ORDER BY, for rows that come from
+// several partitions or from a transaction.
+func (o *optimizer) sortedByKey(s scanned, input *tree.Node, d demand) *tree.Node {
+	sorted := &tree.Node{Op: tree.Sort, Inputs: []*tree.Node{input}}
+	if s.Limit, s.Offset = nil, nil; d.exact {
+		sorted.Limit, sorted.Offset = d.limit, d.offset
+	}
+	for i := range s.table.Stored.Key() {
+		c := s.table.Stored.KeyColumn(i)
+		if c.Hidden {
+			s.Scan.Columns, s.Slots = append(s.Scan.Columns, c.ID), append(s.Slots, tree.Slot(*o.slots))
+			*o.slots++
+		}
+		key := tree.NewColumn(s.Slots[slices.Index(s.Scan.Columns, c.ID)], types.OfColumn(c))
+		sorted.Order = append(sorted.Order, tree.SortKey{Expr: key})
+	}
+	return sorted
 }
 
 // hashable decorrelates a scan that is repeated for outer rows and has no index for them. Its equalities with outer

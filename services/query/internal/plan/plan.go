@@ -46,6 +46,8 @@ type Env struct {
 	MaxStalenessMS uint32
 	// Transaction is the one the statement belongs to; nil when it stands alone.
 	Transaction *transaction.Transaction
+	// Unpadded leaves CHAR(n) values as they are stored, for a result that another statement reads.
+	Unpadded bool
 	// Streamed says that the result is expected to be too large for one message.
 	Streamed bool
 	// Declared: a star stands for the declared columns, without the system columns.

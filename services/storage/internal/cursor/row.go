@@ -63,6 +63,9 @@ func (c *Cursor) accepts() (ok bool, err error) {
 		return false, nil
 	}
 	if r.decoded = a.covering; a.tested == nil {
+		if c.partition.condition.program != nil { // a policy that reads no column, such as false
+			return c.test(r)
+		}
 		return true, nil
 	}
 	if !a.covering {
