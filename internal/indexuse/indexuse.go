@@ -23,17 +23,14 @@ type Use struct {
 	Equal []datum.Datum
 	// Next bounds the column behind them; nil when the filter does not.
 	Next *predicate.Range
-	// Empty: no row can match. Whole: all rows of the stretch do, and the filter need not be asked.
-	Empty, Whole bool
+	// Empty: no row can match.
+	Empty bool
 
 	// Ordered: the rows come in the wanted order, backwards with Reverse.
 	Ordered, Reverse bool
 	// Ties is how many of the first columns have the wanted order backwards while the rest has it forwards: rows that are equal in these
 	// columns are read forwards. Zero when all are read alike.
 	Ties int
-
-	// Else is an index that has the wanted order, when this one has not: for values that too many rows have.
-	Else *Use
 
 	table   *catalog.Table
 	named   bool // the values name single rows
@@ -53,17 +50,10 @@ func (w *Wanted) Choose() *Use {
 	if best.Empty {
 		return best
 	}
-	var ordered *Use
 	for _, u := range w.indexUses() {
-		if u.Ordered && u.limited && (ordered == nil || u.better(ordered)) {
-			ordered = u
-		}
 		if u.helps() && u.better(best) {
 			best = u
 		}
-	}
-	if best.Index != nil && !best.Ordered {
-		best.Else = ordered
 	}
 	return best
 }
@@ -95,8 +85,6 @@ type Wanted struct {
 	table *catalog.Table
 	// Ranges are the bounds that the filter puts on columns.
 	Ranges []predicate.Range
-	// exact are the columns that the filter only compares with constants; nil when it says more.
-	exact []uint32
 	// nulls are the columns that have to be NULL.
 	nulls   []uint32
 	order   []catalog.IndexColumn
@@ -107,24 +95,14 @@ type Wanted struct {
 
 // New looks at a filter once for all ways to read a table; see Choose for the arguments.
 func New(t *catalog.Table, filter *exprv1.Expr, order []*exprv1.OrderBy, limit uint64) *Wanted {
-	w := &Wanted{table: t, exact: []uint32{}, limited: limit > 0}
-	inexact := false
+	w := &Wanted{table: t, limited: limit > 0}
 	var all []predicate.Term
 	for _, e := range predicate.Conjuncts(filter) {
 		if call := e.GetCall(); call.GetName() == "is null" && len(call.GetArgs()) == 1 && call.GetArgs()[0].GetColumnId() != 0 {
 			w.nulls = append(w.nulls, call.GetArgs()[0].GetColumnId())
-			w.exact = append(w.exact, w.nulls[len(w.nulls)-1])
 			continue
 		}
-		terms := predicate.Terms(e, t)
-		all = append(all, terms...)
-		inexact = inexact || len(terms) == 0
-		for _, term := range terms {
-			w.exact, inexact = append(w.exact, term.Column), inexact || !term.Exact
-		}
-	}
-	if inexact {
-		w.exact = nil
+		all = append(all, predicate.Terms(e, t)...)
 	}
 	w.Ranges = predicate.RangesOf(all)
 	for _, o := range order {
@@ -168,7 +146,6 @@ func keyColumns(t *catalog.Table) []catalog.IndexColumn {
 
 // bound finds the stretch of the order that the filter leaves. Only the first max columns can be bound.
 func (w *Wanted) bound(u *Use, max int) {
-	defer func() { u.Whole = w.decidedBy(u) }()
 	for i := range w.Ranges {
 		u.Empty = u.Empty || w.Ranges[i].Empty
 	}
@@ -194,21 +171,6 @@ func (w *Wanted) bound(u *Use, max int) {
 		return
 	}
 	u.named = len(u.Equal) == unique && !slices.ContainsFunc(u.Equal, datum.Datum.IsNull)
-}
-
-// decidedBy reports whether the filter says nothing but what bounds the use.
-func (w *Wanted) decidedBy(u *Use) bool {
-	bound := len(u.Equal)
-	if u.Next != nil {
-		bound++
-	}
-	for _, id := range w.exact {
-		at := slices.IndexFunc(u.Columns[:bound], func(c catalog.IndexColumn) bool { return c.ID == id })
-		if at < 0 || slices.Contains(w.nulls, id) != (at < len(u.Equal) && u.Equal[at].IsNull()) {
-			return false
-		}
-	}
-	return w.exact != nil
 }
 
 // helps reports whether reading an index can be less work than reading the table.

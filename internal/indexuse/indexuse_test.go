@@ -63,12 +63,6 @@ func show(u *indexuse.Use) string {
 	if u.Ties > 0 {
 		how += fmt.Sprintf(", ties of %d columns forwards", u.Ties)
 	}
-	if u.Whole {
-		how += ", all match"
-	}
-	if u.Else != nil {
-		how += "; else " + u.Else.String()
-	}
 	return u.String() + "\n" + how + "\n"
 }
 

@@ -9,15 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
-	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	sqltree "github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 )
 
 // joinOnID is a plan that returns the ids that all tables have, in descending order.
 func (r *role) joinOnID(user string, tables ...*catalog.Table) *storagev1.PlanRequest {
-	id := tree.NewColumn(0, types.Int8)
-	plan := &tree.Plan{Version: tree.Version, Slots: 1, Output: []*tree.Expr{id}}
+	id := sqltree.NewColumn(0, types.Int8)
+	plan := &sqltree.Plan{Version: sqltree.Version, Slots: 1, Output: []*sqltree.Expr{id}}
 	req := &storagev1.PlanRequest{PlanId: []byte("join"), Form: &storagev1.RowForm{Format: storagev1.RowFormat_ROW_FORMAT_JSON_ARRAYS}}
 	for i, t := range tables {
 		write, key := r.insertion(t, user), t.KeyColumn(0).ID
@@ -26,15 +26,15 @@ func (r *role) joinOnID(user string, tables ...*catalog.Table) *storagev1.PlanRe
 			at.UserId = user
 		}
 		req.Identity, req.Tables = write.GetIdentity(), append(req.Tables, at)
-		plan.Tables = append(plan.Tables, tree.Table{ID: t.ID, SchemaVersion: t.SchemaVersion})
-		scan := &tree.Node{Op: tree.TableScan, Scan: &tree.Scan{Table: i}}
+		plan.Tables = append(plan.Tables, sqltree.Table{ID: t.ID, SchemaVersion: t.SchemaVersion})
+		scan := &sqltree.Node{Op: sqltree.TableScan, Scan: &sqltree.Scan{Table: i}}
 		if i == 0 {
-			plan.Root, scan.Slots = scan, []tree.Slot{0}
-			scan.Scan.Columns, scan.Scan.Order = []uint32{key}, []tree.ColumnOrder{{Column: key, Descending: true}}
+			plan.Root, scan.Slots = scan, []sqltree.Slot{0}
+			scan.Scan.Columns, scan.Scan.Order = []uint32{key}, []sqltree.ColumnOrder{{Column: key, Descending: true}}
 			continue
 		}
-		scan.Scan.Terms = []tree.Term{{Column: key, Op: tree.Eq, Value: id}}
-		plan.Root = &tree.Node{Op: tree.InnerJoin, Inputs: []*tree.Node{plan.Root, scan}}
+		scan.Scan.Terms = []sqltree.Term{{Column: key, Op: sqltree.Eq, Value: id}}
+		plan.Root = &sqltree.Node{Op: sqltree.InnerJoin, Inputs: []*sqltree.Node{plan.Root, scan}}
 	}
 	var err error
 	if req.Plan, err = plan.Encode(); err != nil {

@@ -279,13 +279,14 @@ func (s *Storage) makeReplicas() (err error) {
 
 // makeReads makes the server of scans and query plans.
 func (s *Storage) makeReads() error {
-	scans, err := scan.NewServer(s.replicas, scan.Config{Cold: s.cold, Open: s.checkOpen, Long: s.long})
+	rows := rowcache.New(s.cfg.RowCacheBytes)
+	scans, err := scan.NewServer(s.replicas, scan.Config{Cold: s.cold, Rows: rows, Open: s.checkOpen, Long: s.long})
 	if err != nil {
 		return err
 	}
 	s.reads = fragment.NewServer(fragment.Config{Shards: s.replicas, Scans: scans, Cold: s.cold, Long: s.long, Logger: s.cfg.Logger,
 		Memory:     budget.Limits{Statement: s.cfg.StatementMemoryBytes, Account: s.cfg.AccountMemoryBytes, Server: s.cfg.StatementsMemoryBytes},
-		CacheBytes: s.cfg.PlanCacheBytes, Rows: rowcache.New(s.cfg.RowCacheBytes)})
+		CacheBytes: s.cfg.PlanCacheBytes, Rows: rows})
 	s.metrics.long = append(s.metrics.long, s.reads.Metrics()...)
 	return nil
 }

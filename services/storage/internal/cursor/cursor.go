@@ -7,6 +7,7 @@
 package cursor
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/indexuse"
+	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -26,6 +28,8 @@ const (
 	collectingAllowance = 1024
 	// seekWork is the work of a seek, in the bytes of builtin.Env.Work: about eight rows.
 	seekWork = 2048
+	// turnCheckpoints is how long a long statement keeps its turn.
+	turnCheckpoints = 32
 	// keptBytesMax is how much memory an execution may have needed for its cursor to keep the buffers afterwards.
 	keptBytesMax = 64 << 10
 )
@@ -80,11 +84,16 @@ func (v *View) Cursor(n *tree.Node) (rowexec.Cursor, error) {
 	if n.Scan.Table < 0 || n.Scan.Table >= len(v.Partitions) || len(n.Slots) != len(n.Scan.Columns) {
 		return nil, dberr.New(dberr.InvalidArgument, "a scan must name one of the plan's %d tables and have a slot for each column", len(v.Partitions))
 	}
+	return v.NewCursor(n), nil
+}
+
+// NewCursor makes the cursor of a valid TableScan. It reads no expressions: their values come with each Seek.
+func (v *View) NewCursor(n *tree.Node) *Cursor {
 	c := &Cursor{partition: &v.Partitions[n.Scan.Table], node: n}
 	for _, o := range n.Scan.Order {
 		c.order = append(c.order, catalog.IndexColumn{ID: o.Column, Descending: o.Descending, NullsFirst: o.NullsFirst})
 	}
-	return c, nil
+	return c
 }
 
 // prepare chooses the strategy, unless that of the previous execution still applies.
@@ -130,6 +139,34 @@ func (c *Cursor) Seek(env *builtin.Env, r *rowexec.Request) error {
 		return c.retry(err)
 	}
 	return nil
+}
+
+// PrefersTable reports whether reading the table is faster than any index. Call Seek afterwards.
+func (c *Cursor) PrefersTable(env *builtin.Env, r *rowexec.Request) (bool, error) {
+	err := c.Seek(env, r)
+	if err != nil || c.access == nil || c.access.method != byIndex {
+		return err == nil && c.access != nil && c.access.method == byKey, err
+	}
+	for more := true; more && err == nil; {
+		if more, err = c.entries.next(c); more {
+			err = cmp.Or(c.checkWidth(c.entries.count), env.Step())
+		}
+	}
+	if errors.Is(err, errWide) {
+		return true, nil
+	}
+	return false, err
+}
+
+// TakeTurns returns a builtin.Env.Checkpoint that lets other long work run every few milliseconds.
+func TakeTurns(work *longwork.Work) func(steps int64) error {
+	checkpoints := 0
+	return func(int64) error {
+		if checkpoints++; checkpoints%turnCheckpoints == 0 {
+			work.Pause()()
+		}
+		return nil
+	}
 }
 
 // start begins an access from its first row.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
@@ -74,6 +76,9 @@ func (p *Partition) Position() (uint64, error) {
 	}
 	return p.view.position(p.shard)
 }
+
+// Store returns the current state of the shard of a stored table, which may be newer than the snapshot.
+func (p *Partition) Store() pebble.Reader { return p.view.readers[p.shard] }
 
 func (p *Partition) open() (err error) {
 	p.hotRows, p.allCounted, p.user = 0, false, datum.Null

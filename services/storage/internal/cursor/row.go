@@ -127,11 +127,14 @@ type segmentRow struct {
 }
 
 // Column implements predicate.RowReader.
-func (s *segmentRow) Column(id uint32) datum.Datum {
+func (s *segmentRow) Column(id uint32) datum.Datum { return SegmentColumn(s.cells, id, s.user) }
+
+// SegmentColumn returns a column of a user's row in a segment.
+func SegmentColumn(cells predicate.RowReader, id uint32, user datum.Datum) datum.Datum {
 	if id != catalog.UpdatedColumnID && id != catalog.UserIDColumnID {
-		return s.cells.Column(id)
+		return cells.Column(id)
 	}
-	return SystemColumn(id, &keycodec.Version{Seq: uint64(s.cells.Column(catalog.SeqColumnID).AsInt())}, s.user)
+	return SystemColumn(id, &keycodec.Version{Seq: uint64(cells.Column(catalog.SeqColumnID).AsInt())}, user)
 }
 
 // mayAccept tests a row of a segment. An error counts as true, because a newer version may hide the row. If none does,

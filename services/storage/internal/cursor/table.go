@@ -5,6 +5,7 @@ package cursor
 
 import (
 	"bytes"
+	"slices"
 	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/manifest"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
 )
 
@@ -229,7 +231,7 @@ func (t *tableRows) loadStreamed() {
 func (t *tableRows) loadCold(c *Cursor) (err error) {
 	p := c.partition
 	if t.merge == nil {
-		t.merge = p.view.cold.NewMerge(p.Shard, p.segments.entries, t.coldRange(c))
+		t.merge = p.view.cold.NewMerge(p.Shard, c.newEnoughSegments(), t.coldRange(c))
 	}
 	t.tested = 0
 	if t.cold.key, t.cold.version, t.cold.loaded, err = t.merge.Next(p.view.coldContext()); err != nil {
@@ -242,6 +244,15 @@ func (t *tableRows) loadCold(c *Cursor) (err error) {
 		t.unboundedLeft = max(t.unboundedLeft-t.tested, 1)
 	}
 	return c.env.Work(t.tested * testWork)
+}
+
+// newEnoughSegments leaves out the segments below a lower bound on _seq. They have no wanted row, and hide none.
+func (c *Cursor) newEnoughSegments() []manifest.Entry {
+	entries, seqs := c.partition.segments.entries, c.ranges.of(catalog.SeqColumnID)
+	if seqs == nil || !seqs.Low.Set {
+		return entries
+	}
+	return slices.DeleteFunc(slices.Clone(entries), func(e manifest.Entry) bool { return int64(e.GetSeqMax()) < seqs.Low.Value.AsInt() })
 }
 
 func (t *tableRows) coldRange(c *Cursor) cold.Range {

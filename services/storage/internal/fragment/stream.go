@@ -20,8 +20,6 @@ import (
 )
 
 const (
-	// turnSteps is how long a plan keeps its turn: a few milliseconds.
-	turnSteps = 32 * builtin.CheckpointSteps
 	// batchCopies is how often a batch can be in memory: in its growing buffers, and on its way to the client.
 	batchCopies = 3
 )
@@ -67,8 +65,6 @@ type stream struct {
 	work *longwork.Work
 
 	started bool
-	// turnEnds is the step at which others get a turn.
-	turnEnds int64
 	// charged is the memory of the largest batch so far.
 	charged int
 }
@@ -87,7 +83,7 @@ func (s *stream) run() (err error) {
 // fill computes a batch. more says that others may follow.
 func (s *stream) fill() (more bool, err error) {
 	if !s.started {
-		s.started, s.turnEnds, s.env.Checkpoint = true, turnSteps, s.checkpoint
+		s.started, s.env.Checkpoint = true, cursor.TakeTurns(s.work)
 		if err := s.rows.Start(s.env, s.params); err != nil {
 			return false, err
 		}
@@ -111,12 +107,4 @@ func (s *stream) fill() (more bool, err error) {
 			return true, err
 		}
 	}
-}
-
-func (s *stream) checkpoint(steps int64) error {
-	if steps >= s.turnEnds {
-		s.turnEnds = steps + turnSteps
-		s.work.Pause()()
-	}
-	return nil
 }

@@ -21,12 +21,12 @@ const (
 	ShortRowsMax  = 1000
 	ShortBytesMax = 1 << 20
 
-	// firstBatchRows is small, so that a reader has something to do while the rest is read.
+	// firstbatchRows is small, so that a reader has something to do while the rest is read.
 	firstBatchRows = 256
 	// BatchRows is where columnar processing no longer gains from larger batches.
-	BatchRows = 4096
-	// BatchBytes ends a batch of wide rows early, far below the limit of a message.
-	BatchBytes = 4 << 20
+	batchRows = 4096
+	// batchBytes ends a batch of wide rows early, far below the limit of a message.
+	batchBytes = 4 << 20
 )
 
 // Layout describes the columns of results. It is immutable.
@@ -152,7 +152,7 @@ func (s *Stream) Start(schema []byte, header *storagev1.ScanHeader) error {
 // Add appends a row. full says that the batch should be flushed now. Rows without columns never fill a batch.
 func (s *Stream) Add(row []datum.Datum) (full bool, err error) {
 	err = appendRow(s.builder, row)
-	return len(row) > 0 && (s.builder.Rows() >= s.rowsMax || s.builder.Bytes() >= BatchBytes), err
+	return len(row) > 0 && (s.builder.Rows() >= s.rowsMax || s.builder.Bytes() >= batchBytes), err
 }
 
 // Bytes is the size of the rows that have not been sent.
@@ -163,10 +163,17 @@ func (s *Stream) Flush() error {
 	if s.builder.Rows() == 0 {
 		return nil
 	}
-	s.rowsMax = BatchRows
+	s.rowsMax = batchRows
 	batch := s.builder.NewBatch()
 	defer batch.Release()
 	return s.Send(batch)
+}
+
+// Discard drops the rows that have not been sent.
+func (s *Stream) Discard() {
+	if s.builder.Rows() > 0 {
+		s.builder.NewBatch().Release()
+	}
 }
 
 // Send sends a batch that was made elsewhere. The batch must not change afterwards.

@@ -8,12 +8,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
-	"github.com/kalamdb/kalamdb-go/internal/snowflake"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/manifest"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/segment"
@@ -70,10 +69,7 @@ func openCold(ctx context.Context, it *pebble.Iterator, p *plan, readers *cold.R
 	if err := it.Error(); err != nil {
 		return nil, readFailed(err)
 	}
-	if p.req.GetAfterSeq() == 0 {
-		readers.Lists.KeepList(p.partition(), p.segmentChanges, entries)
-	}
-	return coldOf(ctx, slices.Clone(entries), p, readers), nil
+	return coldOf(ctx, entries, p, readers), nil
 }
 
 // coldOf reads the partition of a plan, which has these segments; nil when there are none.
@@ -242,13 +238,7 @@ type frozenRow struct {
 
 // Column implements predicate.RowReader.
 func (f *frozenRow) Column(id uint32) datum.Datum {
-	switch id {
-	case catalog.UpdatedColumnID:
-		return datum.Timestamp(snowflake.Time(uint64(f.RowReader.Column(catalog.SeqColumnID).AsInt()), snowflake.SeqEpoch).UnixMicro())
-	case catalog.UserIDColumnID:
-		return f.plan.owner()
-	}
-	return f.RowReader.Column(id)
+	return cursor.SegmentColumn(f.RowReader, id, f.plan.owner())
 }
 
 // wanted evaluates the filter. A row for which that fails may be hidden by a newer version: if it is not, reading it fails.

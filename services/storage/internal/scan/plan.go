@@ -1,6 +1,7 @@
 package scan
 
 import (
+	"context"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -12,15 +13,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/internal/indexuse"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
-	"github.com/kalamdb/kalamdb-go/internal/pgrow"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/result"
 )
 
 const (
@@ -51,15 +51,11 @@ type plan struct {
 	// spans are visited in this order.
 	spans   []keycodec.Span
 	reverse bool
-	// use is how an index may serve the scan instead, nil when the table has none.
-	use *indexuse.Use
+	// indexed says that an index may serve the scan better.
+	indexed bool
 	// sortBy is nil when the rows are read in the order that is asked for.
 	sortBy      []sortColumn
 	sortColumns *rowcodec.Projection
-	// short says that the scan is given up when it turns out to be long.
-	short bool
-	// segmentChanges were counted before the view was opened.
-	segmentChanges uint64
 }
 
 // layout is what all scans of the same columns of a table version share.
@@ -67,22 +63,13 @@ type layout struct {
 	columns []catalog.Column
 	schema  *arrow.Schema
 	header  []byte
-	// shown are the columns of short reads, and types theirs as PostgreSQL's clients see them.
-	shown []shownColumn
-	types []catalog.Type
+	result  *result.Layout
 	// outputColumns are what is decoded behind the filter.
 	outputColumns *rowcodec.Projection
 	// places are where the table's columns stand in a row, by id, -1 for none; ids are small and dense.
 	places []int32
 	// last is what the last filter asked for.
 	last atomic.Pointer[filtered]
-}
-
-// shownColumn is what a short read asks of a column for each row.
-type shownColumn struct {
-	id uint32
-	// padded is set for CHAR(n).
-	padded *catalog.Column
 }
 
 // Authorize returns the table of a request, if the request was bound to its newest version and may read the partition.
@@ -106,7 +93,10 @@ func (s *Server) Authorize(req *storagev1.ScanRequest) (*catalog.Table, error) {
 	return t, nil
 }
 
-func (s *Server) plan(req *storagev1.ScanRequest) (*plan, error) {
+func (s *Server) plan(ctx context.Context, req *storagev1.ScanRequest) (*plan, error) {
+	if err := s.shards.WaitBound(ctx, req.GetCatalogVersion()); err != nil {
+		return nil, err
+	}
 	t, err := s.Authorize(req)
 	if err != nil {
 		return nil, err
@@ -122,10 +112,15 @@ func (s *Server) plan(req *storagev1.ScanRequest) (*plan, error) {
 	if p.layout, err = s.layoutOf(t, req.GetColumnIds()); err != nil {
 		return nil, err
 	}
-	if err := p.setFilter(req.GetFilter()); err != nil {
-		return nil, err
+	if n := len(req.GetOrder()); n > orderMax {
+		return nil, dberr.New(dberr.LimitExceeded, "scan: %d sort keys, the limit is %d (orderMax)", n, orderMax)
 	}
-	return p, p.setWay()
+	for _, o := range req.GetOrder() {
+		if _, ok := t.AnyColumn(o.GetColumnId()); !ok {
+			return nil, dberr.New(dberr.ColumnNotFound, "scan: %s has no column with id %d", t.QualifiedName(), o.GetColumnId())
+		}
+	}
+	return p, nil
 }
 
 // authorize lets an identity read its own partitions and shared ones, whose access level the query role has
@@ -176,8 +171,7 @@ func (s *Server) layoutOf(t *catalog.Table, ids []uint32) (*layout, error) {
 }
 
 func newLayout(t *catalog.Table, ids []uint32, alloc memory.Allocator) (*layout, error) {
-	l := &layout{columns: make([]catalog.Column, len(ids)), shown: make([]shownColumn, len(ids)), types: make([]catalog.Type, len(ids)),
-		outputColumns: rowcodec.NewProjection(t, ids)}
+	l := &layout{columns: make([]catalog.Column, len(ids)), outputColumns: rowcodec.NewProjection(t, ids)}
 	for i := range t.Columns {
 		for uint32(len(l.places)) <= t.Columns[i].ID {
 			l.places = append(l.places, -1)
@@ -189,17 +183,14 @@ func newLayout(t *catalog.Table, ids []uint32, alloc memory.Allocator) (*layout,
 		if !ok {
 			return nil, dberr.New(dberr.ColumnNotFound, "scan: %s has no column with id %d", t.QualifiedName(), id)
 		}
-		l.columns[i], l.shown[i], l.types[i] = *c, shownColumn{id: id}, pgrow.TypeOf(c)
-		if c.Modifier.Padded {
-			l.shown[i].padded = &l.columns[i]
-		}
+		l.columns[i] = *c
 		l.columns[i].Name = catalog.FoldName(c.Name) // live nodes of former versions know no other
 	}
 	var err error
-	if l.schema, err = rowbatch.SchemaOf(l.columns); err != nil {
+	if l.result, err = result.NewLayout(l.columns, alloc); err != nil {
 		return nil, err
 	}
-	l.header = rowbatch.SchemaHeader(l.schema, alloc)
+	l.schema, l.header = l.result.Schema, rowbatch.SchemaHeader(l.result.Schema, alloc)
 	return l, nil
 }
 
@@ -232,18 +223,14 @@ func (l *layout) with(t *catalog.Table, returned, ids []uint32) *filtered {
 }
 
 // setSort has the rows sorted.
-func (p *plan) setSort(order []*exprv1.OrderBy) error {
+func (p *plan) setSort(order []*exprv1.OrderBy) {
 	ids := make([]uint32, len(order))
 	p.sortBy = make([]sortColumn, len(order))
 	for i, o := range order {
 		ids[i] = o.GetColumnId()
-		if _, ok := p.table.AnyColumn(ids[i]); !ok {
-			return dberr.New(dberr.ColumnNotFound, "scan: %s has no column with id %d", p.table.QualifiedName(), ids[i])
-		}
 		p.sortBy[i] = sortColumn{id: ids[i], descending: o.GetDescending(), nullsFirst: o.GetNullsFirst()}
 	}
 	p.sortColumns = rowcodec.NewProjection(p.table, ids)
-	return nil
 }
 
 // wanted is how many matching rows are needed, offset included.

@@ -3,9 +3,6 @@ package scan
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
-	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -15,8 +12,6 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/changelog"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/manifest"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
 )
 
 // rows are a partition's versions in the plan's direction of the key. What next returns is good until the
@@ -56,10 +51,6 @@ func (s *Server) openStored(ctx context.Context, r pebble.Reader, p *plan, close
 	if err != nil {
 		return nil, 0, readFailed(err)
 	}
-	if known, ok := s.remembered(p); ok { // and the shard is whole
-		found, err := s.openRows(ctx, r, it, p, func() (*coldRows, error) { return coldOf(ctx, slices.Clone(known), p, s.cfg.Cold), nil })
-		return found, 0, err
-	}
 	var applied keycodec.Applied
 	if it.First() {
 		var v []byte
@@ -80,38 +71,15 @@ func (s *Server) openStored(ctx context.Context, r pebble.Reader, p *plan, close
 	if err := checkCatchUp(r, p, position); err != nil {
 		return nil, 0, errors.Join(err, it.Close())
 	}
-	found, err := s.openRows(ctx, r, it, p, sync.OnceValues(func() (*coldRows, error) { return openCold(ctx, it, p, s.cfg.Cold) }))
-	return found, position, err
-}
-
-// openRows reads the rows of a view that is open. segments are nil when there are none.
-func (s *Server) openRows(ctx context.Context, r pebble.Reader, view *pebble.Iterator, p *plan, segments func() (*coldRows, error)) (rows, error) {
-	found, err := s.byIndex(ctx, r, view, segments, p)
-	if found != nil || err != nil {
-		return found, errors.Join(err, view.Close())
-	}
-	frozen, err := segments()
+	frozen, err := openCold(ctx, it, p, s.cfg.Cold)
 	if err != nil {
-		return nil, errors.Join(err, view.Close())
+		return nil, 0, errors.Join(err, it.Close())
 	}
-	hot := &storedRows{it: view, owner: p.owner(), reverse: p.reverse, spans: p.spans}
+	hot := &storedRows{it: it, owner: p.owner(), reverse: p.reverse, spans: p.spans}
 	if frozen == nil {
-		return hot, nil
+		return hot, position, nil
 	}
-	return &merged{hot: head{from: hot}, cold: head{from: frozen}, owner: hot.owner, reverse: p.reverse}, nil
-}
-
-// remembered are the partition's segments, when none of the shard have changed since they were read. It is asked once the view is open. A short read
-// needs no position, so it looks for nothing but its rows then.
-func (s *Server) remembered(p *plan) (segments []manifest.Entry, ok bool) {
-	if !p.short || p.req.GetAfterSeq() > 0 || p.req.GetConsistency() == storagev1.Consistency_CONSISTENCY_STALE {
-		return nil, false
-	}
-	return s.cfg.Cold.Lists.List(p.partition(), s.shards.SegmentChanges(p.req.GetShard()))
-}
-
-func (p *plan) partition() manifest.Partition {
-	return manifest.Partition{Shard: p.req.GetShard(), Table: p.table.ID, User: p.user}
+	return &merged{hot: head{from: hot}, cold: head{from: frozen}, owner: hot.owner, reverse: p.reverse}, position, nil
 }
 
 // checkCatchUp refuses positions from which the rows cannot bring a copy up to date. The view is open: what is forgotten from now on is in it.
@@ -230,32 +198,3 @@ func readFailed(err error) error {
 	}
 	return dberr.New(dberr.Internal, "scan: %w", err)
 }
-
-// streamRows goes over the rows of a STREAM table as they were when the scan began.
-type streamRows struct {
-	list  []stream.Row
-	owner datum.Datum
-}
-
-func newStreamRows(list []stream.Row, p *plan) *streamRows {
-	slices.SortFunc(list, func(a, b stream.Row) int {
-		if p.reverse {
-			a, b = b, a
-		}
-		return strings.Compare(a.Key, b.Key)
-	})
-	return &streamRows{list: list, owner: p.owner()}
-}
-
-func (s *streamRows) next() ([]byte, keycodec.Version, bool, error) {
-	if len(s.list) == 0 {
-		return nil, keycodec.Version{}, false, nil
-	}
-	r := s.list[0]
-	s.list = s.list[1:]
-	return []byte(r.Key), r.Version, true, nil
-}
-
-func (s *streamRows) user() datum.Datum { return s.owner }
-
-func (s *streamRows) close() error { return nil }

@@ -3,11 +3,12 @@ package scan
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
-	"github.com/kalamdb/kalamdb-go/internal/snowflake"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 )
 
@@ -17,25 +18,15 @@ const cancelEvery = 256
 // pieceRows are looked at in one go, some milliseconds of work. A scan that goes on then is long.
 const pieceRows = 4096
 
-// sink takes the rows of a scan: as batches of a stream (output.go), or as an answer in one message (short.go).
-type sink interface{ add(r *row) error }
-
 // run feeds the matching rows to the sink, in order, within offset and limit.
-func (p *plan) run(ctx context.Context, in rows, out sink, sortBytesMax int) error {
+func (p *plan) run(ctx context.Context, in rows, out *output, cfg *Config) error {
 	if p.sortBy == nil {
-		return p.streamed(ctx, in, out)
+		return p.streamed(ctx, in, out, cfg.Allocator)
 	}
-	s := newSorter(p, sortBytesMax)
-	frozen := newBest(p, in, s)
-	if frozen != nil {
-		in = in.(*merged).hot.from.(*storedRows)
-	}
+	s := newSorter(p, cfg.SortBytesMax)
 	err := p.each(ctx, in, func(r *row, key []byte) (bool, error) {
 		return true, s.add(r, key)
 	})
-	if err == nil && frozen != nil {
-		err = frozen.read(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -43,22 +34,21 @@ func (p *plan) run(ctx context.Context, in rows, out sink, sortBytesMax int) err
 }
 
 // streamed passes rows on, those of segments by columns where that is possible.
-func (p *plan) streamed(ctx context.Context, in rows, out sink) error {
-	both, frozen := in.(*merged)
-	if batches, ok := out.(*output); ok && frozen {
-		c, err := newColumnar(p, batches.alloc)
+func (p *plan) streamed(ctx context.Context, in rows, out *output, alloc memory.Allocator) error {
+	if both, frozen := in.(*merged); frozen {
+		c, err := newColumnar(p, alloc)
 		if err != nil {
 			return err
 		}
 		if c != nil {
-			return c.stream(ctx, both, batches)
+			return c.stream(ctx, both, out)
 		}
 	}
 	return p.stream(ctx, in, out)
 }
 
 // stream passes rows on as they come, and stops reading at the limit.
-func (p *plan) stream(ctx context.Context, in rows, out sink) error {
+func (p *plan) stream(ctx context.Context, in rows, out *output) error {
 	skip, left := p.req.GetOffset(), p.req.GetLimit()
 	return p.each(ctx, in, func(r *row, _ []byte) (bool, error) {
 		if skip > 0 {
@@ -115,7 +105,7 @@ func newMatcher(p *plan, in rows) *matcher { return &matcher{plan: p, in: in, ro
 // step goes to the next row; false at the end.
 func (m *matcher) step(ctx context.Context) (more bool, err error) {
 	if m.n++; m.n%cancelEvery == 0 {
-		if err := m.plan.lookedAt(ctx, m.n); err != nil {
+		if err := ctx.Err(); err != nil {
 			return false, err
 		}
 	}
@@ -166,7 +156,7 @@ func (p *plan) wants(r *row, v keycodec.Version) (bool, error) {
 }
 
 // sorted passes on what the sorter kept.
-func (p *plan) sorted(ctx context.Context, s *sorter, out sink) error {
+func (p *plan) sorted(ctx context.Context, s *sorter, out *output) error {
 	kept := s.finish()
 	kept = kept[min(p.req.GetOffset(), uint64(len(kept))):]
 	if limit := p.req.GetLimit(); limit > 0 && limit < uint64(len(kept)) {
@@ -221,15 +211,5 @@ func (r *row) Column(id uint32) datum.Datum {
 		}
 		return datum.Null
 	}
-	switch id {
-	case catalog.SeqColumnID:
-		return datum.Int(int64(r.version.Seq))
-	case catalog.DeletedColumnID:
-		return datum.Bool(r.version.Deleted)
-	case catalog.UpdatedColumnID:
-		return datum.Timestamp(snowflake.Time(r.version.Seq, snowflake.SeqEpoch).UnixMicro())
-	case catalog.UserIDColumnID:
-		return r.user
-	}
-	return datum.Null
+	return cursor.SystemColumn(id, &r.version, r.user)
 }

@@ -1,16 +1,11 @@
 // Package scan reads partitions: Arrow Flight DoGet with a storage.v1.ScanRequest as the ticket (see
 // proto/storage/v1/SCAN.md).
 //
-// A scan is one pass over one consistent view. It decodes only the columns the filter needs, then, for
-// rows that match, those the caller wants. In primary key order it streams and stops at the limit;
-// otherwise it keeps the best rows in a heap (small limits) or sorts what fits in memory.
-//
-// A scan request arrives at a replica of the shard. scan.go waits until the replica is as new as asked, takes a snapshot, and chooses between the hot
-// store, segments and an index. run.go filters and orders the rows, output.go sends them as Arrow.
-//
-// A request becomes a plan (plan.go, keys.go). The plan reads its rows from one of three sources: the hot store merged with the segments (rows.go,
-// cold.go, merged.go), an index (index.go, entries.go), or the memory of a STREAM table. What matches goes out in run.go, whole groups of columns in
-// columnar.go, sorted rows in sort.go and best.go.
+// A scan is one pass over one consistent view. scan.go chooses between two readers. Package cursor reads one partition in
+// any order and by any index (cursor.go). This package's own reader serves what a cursor does not: whole tables in key
+// order with segments read by columns (columnar.go), the partitions of all users (owners.go), and the rows that a copy must
+// remove. It turns the request into a plan (plan.go, keys.go), merges the hot store with the segments (rows.go, cold.go,
+// merged.go), and filters and sorts the rows (run.go, sort.go). output.go sends them as Arrow.
 package scan
 
 import (
@@ -19,7 +14,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/flight"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/protobuf/proto"
 
@@ -27,20 +21,16 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
+	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/stream"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 )
 
 // Shards is what scanning needs from the node.
 type Shards interface {
-	// Reader waits until the local state of the shard is as consistent as wanted, and returns the store to read
-	// from. maxAge is for CONSISTENCY_STALE.
-	Reader(ctx context.Context, shard uint32, want storagev1.Consistency, maxAge time.Duration) (pebble.Reader, error)
-	// SegmentChanges counts how often the segments of a shard, or the whole shard, began and ended to be replaced: it is odd meanwhile.
-	SegmentChanges(shard uint32) uint64
-	// Streams returns the shard's STREAM tables, NotLeader if this node does not lead it.
-	Streams(ctx context.Context, shard uint32) (*stream.Store, error)
+	cursor.Shards
 	// WaitBound returns once the catalog has the version that a scan was bound to.
 	WaitBound(ctx context.Context, version uint64) error
 	// Table returns the newest version of a table that exists.
@@ -57,6 +47,8 @@ type Config struct {
 	Open func(user string) error
 	// Cold reads the segments that the shards' state names.
 	Cold *cold.Readers
+	// Rows may be nil.
+	Rows *rowcache.Cache
 	// Long has the turns of scans that take long; nil means that none wait.
 	Long *longwork.Queue
 	// SortBytesMax bounds what one scan may hold to sort. Zero means 64 MiB.
@@ -77,6 +69,8 @@ type Server struct {
 	shards  Shards
 	cfg     Config
 	layouts *lru.Cache[string, *layout]
+	// sorts has the limit SortBytesMax.
+	sorts *budget.Pool
 }
 
 // NewServer makes the service over the node's shards.
@@ -91,7 +85,7 @@ func NewServer(shards Shards, cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "make the scan service: %w", err)
 	}
-	return &Server{shards: shards, cfg: cfg, layouts: layouts}, nil
+	return &Server{shards: shards, cfg: cfg, layouts: layouts, sorts: budget.NewPool(budget.Limits{Statement: int64(cfg.SortBytesMax)})}, nil
 }
 
 // DoGet answers a scan ticket.
@@ -105,22 +99,37 @@ func (s *Server) DoGet(ticket *flight.Ticket, out flight.FlightService_DoGetServ
 
 // Scan answers a request.
 func (s *Server) Scan(ctx context.Context, req *storagev1.ScanRequest, to rowbatch.FlightSender) error {
-	if err := s.shards.WaitBound(ctx, req.GetCatalogVersion()); err != nil {
-		return err
-	}
-	p, err := s.plan(req)
+	p, err := s.plan(ctx, req)
 	if err != nil {
 		return err
 	}
+	out := newOutput(p, to)
+	defer out.stream.Release()
+	one := !req.GetAllUsers() && req.GetCatchUp() != storagev1.CatchUp_CATCH_UP_REMOVED
+	if one && (p.table.Kind == catalog.StreamTable || len(req.GetOrder()) > 0 || req.GetLimit() > 0) {
+		_, err := s.streamByCursor(ctx, p, out, false)
+		return err
+	}
+	if err := p.setFilter(req.GetFilter()); err != nil {
+		return err
+	}
+	if p.setWay(); one && p.indexed {
+		if done, err := s.streamByCursor(ctx, p, out, true); done || err != nil {
+			return err
+		}
+	}
+	return s.streamTable(ctx, p, out)
+}
+
+// streamTable sends the rows that it finds in the order of their keys.
+func (s *Server) streamTable(ctx context.Context, p *plan, out *output) error {
 	rows, position, err := s.open(ctx, p)
 	if err != nil {
 		return err
 	}
-	out := newOutput(s.cfg.Allocator, p, to)
-	defer out.release()
 	err = out.start(position)
 	if err == nil {
-		err = p.run(ctx, rows, out, s.cfg.SortBytesMax)
+		err = p.run(ctx, rows, out, &s.cfg)
 	}
 	if closeErr := rows.close(); err == nil {
 		err = closeErr
@@ -134,18 +143,6 @@ func (s *Server) Scan(ctx context.Context, req *storagev1.ScanRequest, to rowbat
 // open starts reading, and tells the position of what is read.
 func (s *Server) open(ctx context.Context, p *plan) (rows, uint64, error) {
 	shard := p.req.GetShard()
-	if p.table.Kind == catalog.StreamTable {
-		store, err := s.shards.Streams(ctx, shard)
-		if err != nil {
-			return nil, 0, err
-		}
-		list, position, err := store.Rows(p.table, p.user)
-		if err != nil {
-			return nil, 0, err
-		}
-		return newStreamRows(list, p), position, nil
-	}
-	p.segmentChanges = s.shards.SegmentChanges(shard)
 	maxAge := time.Duration(p.req.GetMaxStalenessMs()) * time.Millisecond
 	reader, err := s.shards.Reader(ctx, shard, p.req.GetConsistency(), maxAge)
 	if err != nil {

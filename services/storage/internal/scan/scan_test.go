@@ -524,3 +524,24 @@ type nobody struct {
 func (s nobody) Context() context.Context      { return s.ctx }
 func (s nobody) Send(*flight.FlightData) error { return nil }
 func (s nobody) SendMsg(any) error             { return nil }
+
+// A scan restarts behind short statements when it turns out to be long, which here is after several batches.
+func TestALongOrderedScanSendsEachRowOnceOrExceedsItsMemory(t *testing.T) {
+	const rows, offset = 20_000, 3
+	n := filled(t, rows, 1)
+	server, err := scan.NewServer(n, scan.Config{Cold: n.cold, Allocator: rowbatchtest.Allocator(t), SortBytesMax: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	req := ask(1)
+	req.Offset = offset
+	want := answer(t, server, req)
+	req.Order = []*exprv1.OrderBy{{ColumnId: 1}}
+	if got := answer(t, server, req); got != want {
+		t.Errorf("the ordered scan has %d lines, want %d", strings.Count(got, "\n"), strings.Count(want, "\n"))
+	}
+	req.Order = []*exprv1.OrderBy{{ColumnId: 3}}
+	if err := server.Scan(t.Context(), req, &sink{}); !dberr.Is(err, dberr.LimitExceeded) {
+		t.Errorf("sorting all rows: %v, want LimitExceeded", err)
+	}
+}

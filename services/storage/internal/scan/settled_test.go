@@ -47,5 +47,6 @@ func TestAnIndexIsUsedOnlyWhereItsEntriesAre(t *testing.T) {
 	if err := rows.db.Set(keycodec.SchemaKey(shard, rows.table.ID), binary.BigEndian.AppendUint32(nil, rows.table.SchemaVersion+1), pebble.NoSync); err != nil {
 		t.Fatal(err)
 	}
+	rows.changes += 2
 	all("the shard knows a later version", storagev1.Consistency_CONSISTENCY_LINEARIZABLE, time.Second, true)
 }

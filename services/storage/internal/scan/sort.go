@@ -52,29 +52,18 @@ func newSorter(p *plan, bytesMax int) *sorter {
 }
 
 func (s *sorter) add(r *row, key []byte) error {
-	if wanted, err := s.wants(r, key, nil); err != nil || !wanted {
+	if err := r.load(r.version, s.plan.sortColumns); err != nil {
 		return err
+	}
+	s.buf = append(s.plan.appendSortKey(s.buf[:0], r), key...) // ties in the order of the primary key: every run gives the same answer
+	if s.full() && bytes.Compare(s.buf, s.kept[0].key) >= 0 {
+		return nil
 	}
 	return s.keep(r)
 }
 
 // full reports whether another row is only kept if it is better than the worst, which is the first of those kept.
 func (s *sorter) full() bool { return s.top > 0 && len(s.kept) == s.top }
-
-// wants reports whether a row is to be kept. Its key is key, behind prefix.
-func (s *sorter) wants(r *row, key, prefix []byte) (bool, error) {
-	if err := r.load(r.version, s.plan.sortColumns); err != nil {
-		return false, err
-	}
-	return s.better(r, key, prefix), nil
-}
-
-// better is wants for a row whose values can be read.
-func (s *sorter) better(r predicate.RowReader, key, prefix []byte) bool {
-	s.buf = s.plan.appendSortKey(s.buf[:0], r)
-	s.buf = append(append(s.buf, prefix...), key...) // ties in the order of the primary key: every run gives the same answer
-	return !s.full() || bytes.Compare(s.buf, s.kept[0].key) < 0
-}
 
 // keep keeps the row that was just wanted.
 func (s *sorter) keep(r *row) error {
