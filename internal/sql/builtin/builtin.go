@@ -143,6 +143,11 @@ func index(f *Function, name string) {
 // Named returns the signatures of a function or operator.
 func Named(name string) []*Function { return byName[name] }
 
+// IsAggregate reports whether a name is that of an aggregate.
+func IsAggregate(name string) bool {
+	return slices.ContainsFunc(byName[name], func(f *Function) bool { return f.Aggregate != nil })
+}
+
 // Names returns all names and aliases in order.
 func Names() []string { return slices.Sorted(maps.Keys(byName)) }
 

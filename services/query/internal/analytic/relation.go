@@ -173,6 +173,7 @@ func (g *generator) relation(n *tree.Node) relation {
 	case tree.Distinct:
 		return g.distinct(n, g.complete(n.Inputs[0]))
 	case tree.Aggregate:
+		g.require(n.Sets == nil)
 		return g.aggregate(n, g.complete(n.Inputs[0]))
 	case tree.Window:
 		return g.window(n, g.complete(n.Inputs[0]))

@@ -133,7 +133,11 @@ func (t *Tree) At(err *dberr.Error, location int32) error {
 	if err.Code() == dberr.TableNotFound { // whose text programs know
 		return err.At(line, column)
 	}
-	return dberr.New(err.Code(), "line %d, column %d: %w", line, column, err).At(line, column)
+	placed := dberr.New(err.Code(), "line %d, column %d: %w", line, column, err).At(line, column)
+	if state := err.Field(dberr.FieldState); state != "" {
+		placed = placed.With(dberr.FieldState, state)
+	}
+	return placed
 }
 
 // Reads returns the tables a statement names, without the names that WITH gives anywhere in it.

@@ -27,7 +27,7 @@ func (b *binder) functionCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 	if _, ok := windowFunctions[name]; ok {
 		return nil, b.errorAt(dberr.InvalidSQL, "42809", f.GetLocation(), "window function %s requires an OVER clause", name)
 	}
-	if isAggregate(name) {
+	if builtin.IsAggregate(name) {
 		return b.aggregateCall(s, f)
 	}
 	if (name == "ifnull" || name == "nvl") && len(f.GetArgs()) == 2 && !hasAggregateSyntax(f) {
@@ -43,10 +43,6 @@ func (b *binder) functionCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 		return b.expansion(s.level, e)
 	}
 	return e, nil
-}
-
-func isAggregate(name string) bool {
-	return slices.ContainsFunc(builtin.Named(name), func(f *builtin.Function) bool { return f.Aggregate != nil })
 }
 
 // plainCall binds the name and the arguments of a call, and further arguments after them.

@@ -91,11 +91,11 @@ func (r *Runner) openColumnar(ctx context.Context, state *catalogview.State, env
 }
 
 // boundScan is a scan with its values and the caller's policies.
-func (r *Runner) boundScan(ctx context.Context, env *plan.Env, s *analytic.Scan, values analytic.Request) (*plan.BoundScan, error) {
+func (r *Runner) boundScan(ctx context.Context, env *plan.Env, s *analytic.Scan, values analytic.Request) (*tableScan, error) {
 	seen, err := r.Policies.Seen(ctx, callerOf(env), s.Table.Stored, values.Filter)
 	if err != nil {
 		return nil, err
 	}
-	scan := &plan.Scan{Table: s.Table.Stored, AllUsers: s.Table.AllUsers, IncludeDeleted: s.IncludeDeleted, Order: s.Order}
-	return &plan.BoundScan{Scan: scan, Filter: values.Filter, Limit: values.Limit, Offset: values.Offset, Visible: seen.Visible}, nil
+	return &tableScan{Table: s.Table.Stored, AllUsers: s.Table.AllUsers, IncludeDeleted: s.IncludeDeleted, Order: s.Order,
+		Filter: values.Filter, Limit: values.Limit, Offset: values.Offset, Visible: seen.Visible}, nil
 }

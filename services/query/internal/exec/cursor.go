@@ -213,7 +213,7 @@ func (c *remoteCursor) check(r *rowexec.Request, here func(tree.Term, datum.Datu
 // request starts a scan: for the current values, or with all set for every value that outer rows can give the terms.
 func (c *remoteCursor) request(r *rowexec.Request, all bool) (err error) {
 	scan, x := c.node.Scan, c.x
-	s := &plan.BoundScan{Scan: &plan.Scan{Table: c.table.Stored, AllUsers: c.table.AllUsers, IncludeDeleted: scan.IncludeDeleted}}
+	s := &tableScan{Table: c.table.Stored, AllUsers: c.table.AllUsers, IncludeDeleted: scan.IncludeDeleted}
 	s.Filter = plan.TermFilter(c.check(r, func(t tree.Term, d datum.Datum) bool { return all && !isFixed(t) || !sendable(t, d) }))
 	for _, o := range scan.Order {
 		s.Order = append(s.Order, &exprv1.OrderBy{ColumnId: o.Column, Descending: o.Descending, NullsFirst: o.NullsFirst})

@@ -1,9 +1,13 @@
-// Package exec runs SELECTs: it plans them, checks the caller's rights on every table, opens the scans
-// and returns a stream of Arrow batches. The first batch is computed before anything is returned: until then a
-// statement that was planned with an outdated schema can be run again, which package attempt does.
+// Package exec runs SELECTs and returns their rows as Arrow batches, or in the client's own format if they are few.
 //
-// A SELECT arrives as a parse tree. exec.go has it planned, checks the caller's rights on every table, and runs the plan: one scan whose rows are the
-// result (fast.go), or a statement of the engine, which opens its scans itself.
+// prepared.go binds and optimizes a statement, caches the plan and checks the caller's privileges. placement.go sends
+// the plan to a storage node if one has all its rows. Otherwise it runs here (local.go) over scans (cursor.go). Plans
+// over many rows have faster forms (columnar.go): a single scan request, or subtrees that DuckDB computes.
+//
+// The first batch is computed before anything is returned. Until then, package attempt can retry a statement that was
+// planned with an outdated schema.
+//
+// It is one package because all routes share the cached plan and the rules for opening scans in transactions.
 package exec
 
 import (
@@ -22,14 +26,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
+	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/explain"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/planner"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
@@ -48,7 +52,7 @@ type Rows interface {
 
 // Systems are the system tables.
 type Systems interface {
-	planner.Systems
+	bind.Systems
 	// Read starts reading a table; it checks the caller's rights.
 	Read(id catalog.Identity, table *systemtable.Table, wanted systemtable.Equal) (*systemtable.Stream, error)
 }
@@ -59,8 +63,8 @@ type Config struct {
 	Systems Systems
 	Engine  *engine.Engine
 	Storage *storageclient.Client
-	// Session makes what answers the functions about the catalog. Nil: they cannot be called.
-	Session func(ctx context.Context, env *plan.Env) function.Session
+	// Session makes the builtin.Env.Session of a statement. If it is nil, functions that need one fail.
+	Session func(ctx context.Context, env *plan.Env) any
 	// Logger is told of reads across users. Nil means slog.Default.
 	Logger *slog.Logger
 	// Audit is told, too; it may be nil.
@@ -87,17 +91,12 @@ type Runner struct {
 	Config
 	// Policies decide which rows of a table are read and written.
 	Policies *rowpolicy.Rules
-	planner  *planner.Planner
 	prepared *lru.Cache[preparedKey, *prepared]
 	alloc    memory.Allocator
 }
 
 // New makes a runner.
 func New(cfg Config) (*Runner, error) {
-	planner, err := planner.New(cfg.Systems)
-	if err != nil {
-		return nil, err
-	}
 	policies, err := rowpolicy.New(cfg.Catalog, cfg.Storage)
 	if err != nil {
 		return nil, err
@@ -109,7 +108,7 @@ func New(cfg Config) (*Runner, error) {
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "make the cache of plans: %w", err)
 	}
-	return &Runner{Config: cfg, Policies: policies, planner: planner, prepared: plans, alloc: memory.DefaultAllocator}, nil
+	return &Runner{Config: cfg, Policies: policies, prepared: plans, alloc: memory.DefaultAllocator}, nil
 }
 
 // Select runs a SELECT. Each of its scans reads when the engine gets to it; see SelectWhole.
@@ -125,56 +124,35 @@ func (r *Runner) start(ctx context.Context, env *plan.Env, sel *sqlfront.Select,
 	if err != nil {
 		return nil, err
 	}
-	var rows Rows
-	if p != nil {
-		rows, err = r.openPrepared(ctx, state, env, p, m)
-	} else {
-		rows, err = r.openRewritten(ctx, state, env, sel, m)
-	}
+	rows, err := r.openPrepared(ctx, state, env, p, m)
 	if err != nil {
 		return nil, err
 	}
 	return begin(ctx, rows)
 }
 
-// openRewritten starts a statement that the binder refuses.
-func (r *Runner) openRewritten(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select, m *readSet) (Rows, error) {
-	b, err := r.bind(ctx, state, env, sel)
-	if err != nil {
-		return nil, err
-	}
-	return r.open(ctx, state, env, b, m)
-}
-
 // Describe returns the schema of a SELECT's result without running it.
 func (r *Runner) Describe(ctx context.Context, env plan.Env, sel *sqlfront.Select) (*arrow.Schema, error) {
-	state := r.Catalog.State()
-	if p, err := r.prepare(ctx, state, &env, sel); err != nil {
-		return nil, err
-	} else if p != nil {
-		return p.shown.Schema, nil
-	}
-	b, err := r.bind(ctx, state, &env, sel)
+	p, err := r.prepare(ctx, r.Catalog.State(), &env, sel)
 	if err != nil {
 		return nil, err
 	}
-	if b.Kind != plan.Engine {
-		return fastSchema(b)
-	}
-	schema, err := r.Engine.Describe(r.withSession(ctx, &env, b), r.statement(state, &env, b, nil))
+	return p.shown.Schema, nil
+}
+
+// ParamTypes returns the types that a SELECT gives its text and NULL parameters; the zero type where it gives none.
+func (r *Runner) ParamTypes(ctx context.Context, env plan.Env, sel *sqlfront.Select) ([]types.Type, error) {
+	p, err := r.prepare(ctx, r.Catalog.State(), &env, sel)
 	if err != nil {
-		return nil, b.ExplainError(err)
+		return nil, err
 	}
-	return described(schema, b.Output), nil
+	return p.ParamTypes, nil
 }
 
 // Explain describes the plan of a SELECT.
 func (r *Runner) Explain(ctx context.Context, env plan.Env, sel *sqlfront.Select) ([]string, error) {
 	state := r.Catalog.State()
 	p, err := r.prepare(ctx, state, &env, sel)
-	if p == nil && err == nil {
-		_, err = bind.Select(ctx, r.bindInput(state, &env, sel), sel.Tree)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -212,111 +190,24 @@ func (r *Runner) scanTable(ctx context.Context, env *plan.Env, t *catalog.Table,
 	return r.read(ctx, env, t, reqs)
 }
 
-// plan plans the statement and asks for the caller's rights.
-func (r *Runner) plan(state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*plan.Plan, error) {
-	p, err := r.planner.Plan(state, env, sel)
-	if err != nil {
-		return nil, err
-	}
-	for _, s := range p.Scans {
-		if err := transactional(env, s); err != nil {
-			return nil, err
-		}
-		switch {
-		case s.AllUsers:
-			err = access.ReadAcrossUsers(env.Identity, s.Table)
-		case s.Table != nil:
-			err = access.Read(env.Identity, s.Table)
-		default:
-			err = systemtable.CanRead(env.Identity, s.System)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return p, nil
-}
-
-// bind is plan with the values filled in.
-func (r *Runner) bind(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*plan.Bound, error) {
-	p, err := r.plan(state, env, sel)
-	if err != nil {
-		return nil, err
-	}
-	b, err := r.bindPlan(ctx, env, p)
-	if err != nil || b.Kind != plan.FastScan || p.Spread == nil {
-		return b, err
-	}
-	reqs, err := requests(&b.Scans[0], nil, state, env)
-	if err == nil && len(reqs) != 1 {
-		return r.bindPlan(ctx, env, p.Spread)
-	}
-	return b, err
-}
-
-// bindPlan fills in the values of a plan, and what the caller sees of its tables.
-func (r *Runner) bindPlan(ctx context.Context, env *plan.Env, p *plan.Plan) (*plan.Bound, error) {
-	b, err := p.Bind(env)
-	if err != nil {
-		return nil, err
-	}
-	for i := range b.Scans {
-		s := &b.Scans[i]
-		if s.Table == nil || !s.Table.Guards(env.Identity.Role) {
-			continue
-		}
-		seen, err := r.Policies.Seen(ctx, callerOf(env), s.Table, s.Filter)
-		if err != nil {
-			return nil, err
-		}
-		s.Visible = seen.Visible
-	}
-	return b, nil
-}
-
 func callerOf(env *plan.Env) rowpolicy.Caller {
 	return rowpolicy.Caller{Identity: env.Identity, NowUS: env.NowUS}
 }
 
-// open starts a bound plan.
-func (r *Runner) open(ctx context.Context, state *catalogview.State, env *plan.Env, b *plan.Bound, m *readSet) (Rows, error) {
-	switch b.Kind {
-	case plan.FastScan:
-		return r.openFast(ctx, state, env, b)
-	case plan.FastCount:
-		return r.count(ctx, state, env, b)
-	}
-	rows, err := r.Engine.Query(r.withSession(ctx, env, b), r.statement(state, env, b, m))
-	if err != nil {
-		return nil, b.ExplainError(err)
-	}
-	return &explained{Rows: relabeled(rows, described(rows.Schema(), b.Output)), plan: b.Plan}, nil
-}
-
-// withSession lets the functions of a plan ask about the catalog and the caller, if they do.
-func (r *Runner) withSession(ctx context.Context, env *plan.Env, b *plan.Bound) context.Context {
-	if !b.Session || r.Session == nil {
-		return ctx
-	}
-	return function.WithSession(ctx, r.Session(ctx, env))
-}
-
-// explained gives errors that come while reading the user's words.
-type explained struct {
-	Rows
-	plan *plan.Plan
-}
-
-func (e *explained) Next(ctx context.Context) (arrow.RecordBatch, error) {
-	batch, err := e.Rows.Next(ctx)
-	if err != nil {
-		err = e.plan.ExplainError(err)
-	}
-	return batch, err
+// tableScan is what one execution reads of a stored table.
+type tableScan struct {
+	Table                    *catalog.Table
+	AllUsers, IncludeDeleted bool
+	Filter                   *exprv1.Expr
+	Order                    []*exprv1.OrderBy
+	// Limit is zero for all rows.
+	Limit, Offset uint64
+	// Visible is what the table's policies let the caller see.
+	Visible storageclient.Visible
 }
 
 // requests are the scans of one table.
-func requests(s *plan.BoundScan, columns []uint32, state *catalogview.State, env *plan.Env) ([]*storagev1.ScanRequest, error) {
+func requests(s *tableScan, columns []uint32, state *catalogview.State, env *plan.Env) ([]*storagev1.ScanRequest, error) {
 	what := &storagev1.ScanRequest{ColumnIds: columns, Filter: s.Filter, Order: s.Order, Limit: s.Limit, Offset: s.Offset,
 		IncludeDeleted: s.IncludeDeleted, NowUs: env.NowUS, Consistency: env.Consistency, MaxStalenessMs: env.MaxStalenessMS,
 		AllUsers: s.AllUsers}

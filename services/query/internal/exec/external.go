@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/analytic"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
 // An External operator runs its subtree in DuckDB, which opens the scans when it gets to them.
@@ -81,7 +80,7 @@ func (x *localExecution) engineStatement(ctx context.Context, subtree *analytic.
 	return s, nil
 }
 
-func (x *localExecution) engineTable(scan *analytic.Scan, request *plan.BoundScan) engine.Table {
+func (x *localExecution) engineTable(scan *analytic.Scan, request *tableScan) engine.Table {
 	t := engine.Table{Countable: true, Signature: fmt.Sprintf("%d.%d", request.Table.ID, request.Table.SchemaVersion)}
 	for _, c := range scan.Columns {
 		column := engine.Column{Name: analytic.ColumnName(c), Type: c.Type}

@@ -109,7 +109,7 @@ func SendRows(ctx context.Context, rows Rows, to Sender) error {
 func (r *Runner) passThrough(ctx context.Context, env plan.Env, sel *sqlfront.Select, to Sender) (sent bool, err error) {
 	state := r.Catalog.State()
 	p, err := r.prepare(ctx, state, &env, sel)
-	if err != nil || p == nil || rowbatch.HasPadded(p.shown.Schema) {
+	if err != nil || rowbatch.HasPadded(p.shown.Schema) {
 		return false, err
 	}
 	req, err := r.plainRequest(ctx, state, &env, p)

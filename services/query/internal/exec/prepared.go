@@ -63,8 +63,7 @@ type preparedKey struct {
 	staged, declared, unpadded bool
 }
 
-// prepare returns the plan of a SELECT and checks the caller's privileges. The plan is nil for a statement that the
-// binder leaves to the rewriter.
+// prepare returns the plan of a SELECT and checks the caller's privileges.
 func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *plan.Env, sel *sqlfront.Select) (*prepared, error) {
 	kinds := make([]byte, len(env.Params))
 	for i, d := range env.Params {
@@ -76,10 +75,7 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 	if !ok || !p.current(state) {
 		var err error
 		if p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, key); err != nil {
-			if r.Force == ForceRows || ctx.Err() != nil || dberr.Is(err, dberr.LimitExceeded) {
-				return nil, err
-			}
-			return nil, nil
+			return nil, err
 		}
 		if key.text != "" && len(key.text) <= preparedTextMax && p.Plan.Slots <= preparedSlotsMax {
 			r.prepared.Add(key, p)
@@ -188,7 +184,8 @@ func (p *prepared) authorize(env *plan.Env) (err error) {
 		case !t.AllUsers:
 			err = access.Read(env.Identity, t.Stored)
 		case env.Transaction != nil:
-			err = transactional(env, &plan.Scan{Table: t.Stored, AllUsers: true})
+			err = dberr.New(dberr.InvalidOperation, "a transaction covers the rows of one user: it cannot read %s of all users",
+				t.Stored.QualifiedName()).With(dberr.FieldApart, "yes")
 		default:
 			err = access.ReadAcrossUsers(env.Identity, t.Stored)
 		}

@@ -8,9 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
 // begun is a result whose first batch has been computed, so that what fails at the start can be tried
@@ -127,49 +125,4 @@ func sameTypes(a, b *arrow.Schema) bool {
 		}
 	}
 	return true
-}
-
-// described adds to an engine's schema what planning knows of columns that are shown unchanged: flags and
-// ids. The types are the engine's: it was told them.
-func described(schema *arrow.Schema, output []plan.Output) *arrow.Schema {
-	if len(output) != schema.NumFields() {
-		return schema
-	}
-	columns := make([]catalog.Column, len(output))
-	for i, o := range output {
-		f := schema.Field(i)
-		t := rowbatch.TypeOf(f)
-		if o.Column != nil && o.Column.Type == t {
-			columns[i] = *o.Column
-		}
-		columns[i].Name, columns[i].Type = f.Name, t
-		if o.Column != nil {
-			columns[i].PostgresOID = o.Column.PostgresOID
-		}
-		columns[i].WithTimeZone = o.Zoned && t.Kind == catalog.Timestamp
-		if o.Padded > 0 {
-			columns[i].Modifier = catalog.Modifier{Padded: true, Length: o.Padded}
-		}
-		if o.Name != "" {
-			columns[i].Name = o.Name
-		}
-	}
-	out, err := rowbatch.ShownSchema(columns)
-	if err != nil || !sameTypes(out, schema) {
-		return schema
-	}
-	fields := out.Fields()
-	for i := range fields {
-		if output[i].Column != nil || output[i].Padded > 0 {
-			continue
-		}
-		fields[i].Metadata = schema.Field(i).Metadata // an expression has no id
-		if columns[i].WithTimeZone {
-			fields[i] = rowbatch.Zoned(fields[i])
-		}
-		if oid := output[i].OID; oid != 0 {
-			fields[i] = rowbatch.WithPostgresOID(fields[i], oid)
-		}
-	}
-	return arrow.NewSchema(fields, nil)
 }

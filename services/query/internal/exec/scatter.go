@@ -109,7 +109,7 @@ type audited struct {
 	log  func(rows int64)
 }
 
-func (r *Runner) audited(ctx context.Context, env *plan.Env, s *plan.BoundScan, reqs []*storagev1.ScanRequest) *audited {
+func (r *Runner) audited(ctx context.Context, env *plan.Env, s *tableScan, reqs []*storagev1.ScanRequest) *audited {
 	id, table := env.Identity, s.Table
 	r.Audit.Add(audit.By(id, audit.ReadAllUsers, table.QualifiedName()))
 	return &audited{scatter: r.scatter(ctx, reqs), log: func(rows int64) {
@@ -133,7 +133,7 @@ func (a *audited) Release() {
 }
 
 // openScan starts reading columns of a stored table. m, which may be nil, notes what is read.
-func (r *Runner) openScan(ctx context.Context, state *catalogview.State, env *plan.Env, s *plan.BoundScan, ids []uint32, m *readSet) (Source, error) {
+func (r *Runner) openScan(ctx context.Context, state *catalogview.State, env *plan.Env, s *tableScan, ids []uint32, m *readSet) (Source, error) {
 	reqs, err := requests(s, ids, state, env)
 	if err != nil {
 		return nil, err

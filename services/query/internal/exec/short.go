@@ -36,7 +36,7 @@ func (r *Runner) Short(ctx context.Context, env *plan.Env, sel *sqlfront.Select,
 	}
 	state := r.Catalog.State()
 	p, err := r.prepare(ctx, state, env, sel)
-	if p == nil || err != nil {
+	if err != nil {
 		return nil, nil, err
 	}
 	resp, err := r.readShort(ctx, state, env, p, form)

@@ -22,17 +22,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/transaction"
 )
 
-// transactional refuses what a transaction cannot read. System tables show what there is when they are read.
-func transactional(env *plan.Env, s *plan.Scan) error {
-	switch {
-	case env.Transaction == nil:
-		return nil
-	case s.AllUsers:
-		return dberr.New(dberr.InvalidOperation, "a transaction covers the rows of one user: it cannot read %s of all users", s.Table.QualifiedName()).With(dberr.FieldApart, "yes")
-	}
-	return nil
-}
-
 // scanWithin runs a scan for a transaction: it notes what was read, and shows what the transaction wrote.
 func (r *Runner) scanWithin(ctx context.Context, env *plan.Env, t *catalog.Table, req *storagev1.ScanRequest) (Rows, error) {
 	tx := env.Transaction

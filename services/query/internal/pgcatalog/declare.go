@@ -58,16 +58,16 @@ var oid, object, text, boolean = types.Int8, types.Any, types.Text, types.Bool
 func init() {
 	declare("reg_in", oid, 0, asks(readObject), text, text, boolean)
 	declare("reg_out", text, 0, asks(objectText), text, oid)
-	declare("pg_get_userbyid", text, 0, asks(calls["pg_get_userbyid"]), oid)
-	formatType := asks(calls["format_type"])
+	declare("pg_get_userbyid", text, 0, asks(ownerName), oid)
+	formatType := asks(formattedType)
 	formatType.CalledOnNull = true
 	declare("format_type", text, 0, formatType, oid, types.Int8)
 	declare("pg_get_indexdef", text, 2, asks(indexDefinition), oid, types.Int8, boolean)
-	declare("pg_get_constraintdef", text, 1, asks(calls["pg_get_constraintdef"]), oid, boolean)
-	declare("pg_get_viewdef", text, 1, asks(calls["pg_get_viewdef"]), object, types.Any)
-	declare("pg_table_is_visible", boolean, 0, asks(calls["pg_table_is_visible"]), oid)
-	declare("current_setting", text, 1, asks(calls["current_setting"]), text, boolean)
-	declare("pg_backend_pid", types.WideInt4, 0, asks(calls["pg_backend_pid"]))
+	declare("pg_get_constraintdef", text, 1, asks(constraintDefinition), oid, boolean)
+	declare("pg_get_viewdef", text, 1, asks(viewDefinition), object, types.Any)
+	declare("pg_table_is_visible", boolean, 0, asks(tableIsVisible), oid)
+	declare("current_setting", text, 1, asks(currentSetting), text, boolean)
+	declare("pg_backend_pid", types.WideInt4, 0, asks(backendPID))
 	declare("current_schemas", types.ArrayOf(text), 0, asks(currentSchemas), boolean)
 	for _, name := range []string{"has_table_privilege", "has_any_column_privilege"} {
 		declare(name, boolean, 1, asks(tablePrivilege), object, object, object)

@@ -2,7 +2,6 @@ package pgcatalog
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 
@@ -14,81 +13,64 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
 
-// calls answer the functions of function.SessionFunctions.
-var calls = map[string]func(s *Session, args []datum.Datum) (datum.Datum, error){
-	"pg_get_userbyid": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		return datum.Text(s.userName(a[0].AsInt())), nil
-	},
-	"format_type": func(_ *Session, a []datum.Datum) (datum.Datum, error) {
-		if a[0].IsNull() {
-			return datum.Null, nil
-		}
-		modifier := int64(noModifier)
-		if len(a) > 1 && !a[1].IsNull() {
-			modifier = a[1].AsInt()
-		}
-		return datum.Text(formatType(uint32(a[0].AsInt()), modifier)), nil
-	},
-	"pg_get_indexdef": indexDefinition,
-	"pg_get_viewdef": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		r := s.relationArgument(a[0])
-		if r == nil {
-			return datum.Null, nil
-		}
-		return s.viewText(r)
-	},
-	"pg_get_constraintdef": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		if r := s.find(a[0].AsInt()); r != nil && r.index != nil {
-			return datum.TextOrNull(r.constraint()), nil
-		}
-		for _, rel := range s.all() {
-			for _, c := range rel.checks() {
-				if int64(partOID(rel.table, c.ID)) == a[0].AsInt() {
-					return datum.Text(checkText(&c)), nil
-				}
-			}
-		}
-		return datum.Null, nil
-	},
-	"pg_table_is_visible": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		r := s.find(a[0].AsInt())
-		if r == nil {
-			return datum.Null, nil
-		}
-		return datum.Bool(s.visible(r)), nil
-	},
-	"current_schemas": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		if a[0].AsBool() {
-			return datum.Text("{" + systemtable.PGCatalog + "," + s.namespace + "}"), nil
-		}
-		return datum.Text("{" + s.namespace + "}"), nil
-	},
-	"current_setting": func(s *Session, a []datum.Datum) (datum.Datum, error) {
-		value, there := s.settings[strings.ToLower(a[0].AsText())]
-		if !there && (len(a) < 2 || !a[1].AsBool()) {
-			return datum.Null, dberr.New(dberr.NotFound, "unrecognized configuration parameter \"%s\"", a[0].AsText())
-		}
-		if !there {
-			return datum.Null, nil
-		}
-		return datum.Text(value), nil
-	},
-	"pg_backend_pid": func(s *Session, _ []datum.Datum) (datum.Datum, error) {
-		return datum.ParseText(catalog.Type{Kind: catalog.BigInt}, cmp.Or(s.settings["pg_backend_pid"], "0"))
-	},
-	"reg_in": readObject, "reg_out": objectText,
-	"has_table_privilege": tablePrivilege, "has_any_column_privilege": tablePrivilege, "has_column_privilege": tablePrivilege,
-	"has_schema_privilege": schemaPrivilege,
-	"pg_table_size":        relationSize, "pg_total_relation_size": relationSize, "pg_relation_size": relationSize,
+func ownerName(s *Session, a []datum.Datum) (datum.Datum, error) {
+	return datum.Text(s.userName(a[0].AsInt())), nil
 }
 
-// Call answers a function about the catalog.
-func (s *Session) Call(ctx context.Context, function string, args []datum.Datum) (datum.Datum, error) {
-	call := calls[function]
-	if call == nil {
-		return datum.Null, dberr.New(dberr.Internal, "no answer to %s", function)
+func formattedType(_ *Session, a []datum.Datum) (datum.Datum, error) {
+	if a[0].IsNull() {
+		return datum.Null, nil
 	}
-	return call(s, args)
+	modifier := int64(noModifier)
+	if !a[1].IsNull() {
+		modifier = a[1].AsInt()
+	}
+	return datum.Text(formatType(uint32(a[0].AsInt()), modifier)), nil
+}
+
+func viewDefinition(s *Session, a []datum.Datum) (datum.Datum, error) {
+	r := s.relationArgument(a[0])
+	if r == nil {
+		return datum.Null, nil
+	}
+	return s.viewText(r)
+}
+
+func constraintDefinition(s *Session, a []datum.Datum) (datum.Datum, error) {
+	if r := s.find(a[0].AsInt()); r != nil && r.index != nil {
+		return datum.TextOrNull(r.constraint()), nil
+	}
+	for _, rel := range s.all() {
+		for _, c := range rel.checks() {
+			if int64(partOID(rel.table, c.ID)) == a[0].AsInt() {
+				return datum.Text(checkText(&c)), nil
+			}
+		}
+	}
+	return datum.Null, nil
+}
+
+func tableIsVisible(s *Session, a []datum.Datum) (datum.Datum, error) {
+	r := s.find(a[0].AsInt())
+	if r == nil {
+		return datum.Null, nil
+	}
+	return datum.Bool(s.visible(r)), nil
+}
+
+func currentSetting(s *Session, a []datum.Datum) (datum.Datum, error) {
+	value, there := s.settings[strings.ToLower(a[0].AsText())]
+	if !there && (len(a) < 2 || !a[1].AsBool()) {
+		return datum.Null, dberr.New(dberr.NotFound, "unrecognized configuration parameter \"%s\"", a[0].AsText())
+	}
+	if !there {
+		return datum.Null, nil
+	}
+	return datum.Text(value), nil
+}
+
+func backendPID(s *Session, _ []datum.Datum) (datum.Datum, error) {
+	return datum.ParseText(catalog.Type{Kind: catalog.BigInt}, cmp.Or(s.settings["pg_backend_pid"], "0"))
 }
 
 func (s *Session) userName(oid int64) string {
@@ -175,7 +157,7 @@ func readObject(s *Session, a []datum.Datum) (datum.Datum, error) {
 			oid = ownerOID
 		}
 	}
-	if oid == 0 && len(a) > 2 && (a[2].Kind() == datum.KindText || a[2].AsBool()) {
+	if oid == 0 && a[2].AsBool() {
 		return datum.Null, nil
 	}
 	if oid == 0 {

@@ -17,7 +17,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/pgtables"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
@@ -36,7 +35,7 @@ type Catalog struct {
 }
 
 // Functions is Session for the functions of a statement.
-func (c *Catalog) Functions(ctx context.Context, env *plan.Env) function.Session {
+func (c *Catalog) Functions(ctx context.Context, env *plan.Env) any {
 	s := c.Session(ctx, env.Identity, env.Namespace)
 	s.settings = env.Settings
 	return s

@@ -11,9 +11,9 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/enginecall"
 )
 
 var noPlace = protoreflect.ValueOfInt32(-1)
@@ -365,7 +365,7 @@ func takesOrder(q *pg.SelectStmt) bool {
 	ast.Walk(q, func(m proto.Message) bool {
 		if f, ok := m.(*pg.FuncCall); ok {
 			name := ast.FunctionName(f)
-			takes = takes || f.GetOver() != nil || enginecall.IsAggregate(name) && !unordered[name]
+			takes = takes || f.GetOver() != nil || builtin.IsAggregate(name) && !unordered[name]
 		}
 		return !takes
 	})
@@ -391,7 +391,7 @@ func hasSubquery(q *pg.SelectStmt) (found bool) {
 func calls(q *pg.SelectStmt) bool {
 	return slices.ContainsFunc(q.GetTargetList(), func(t *pg.Node) bool {
 		return ast.Has(t, func(n *pg.Node) bool {
-			return n.GetFuncCall() != nil && (n.GetFuncCall().GetOver() != nil || enginecall.IsAggregate(ast.FunctionName(n.GetFuncCall())))
+			return n.GetFuncCall() != nil && (n.GetFuncCall().GetOver() != nil || builtin.IsAggregate(ast.FunctionName(n.GetFuncCall())))
 		})
 	})
 }
