@@ -167,7 +167,7 @@ func (g *Gateway) identify(ctx context.Context) error {
 		return err
 	}
 	g.router = way
-	g.pool = querypool.New(querypool.Config{Nodes: way, Addr: g.cfg.Query, Now: g.cfg.Now})
+	g.pool = querypool.New(querypool.Config{Nodes: way, Catalog: way.View().State, Addr: g.cfg.Query, Now: g.cfg.Now})
 	g.query = service.Guard(g.pool)
 	service.Start(ctx)
 	g.audit.Start(ctx)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -165,4 +167,26 @@ func TestPostgresCursorSnapshot(t *testing.T) {
 		DELETE FROM messages -> DELETE 3 T
 		FETCH ALL "Mine" -> 2, 3, FETCH 2 T
 		ROLLBACK -> ROLLBACK I`)
+}
+
+// A cursor WITH HOLD streams the rows that DECLARE has not read ahead.
+func TestPostgresLargeHeldCursor(t *testing.T) {
+	check(t, connect(t, start(t), "alice"), `
+		DECLARE c CURSOR WITH HOLD FOR SELECT n, repeat('x', 1000) FROM generate_series(1, 40000) n -> DECLARE CURSOR I
+		MOVE 30000 IN c -> MOVE 30000 I
+		BEGIN; ROLLBACK -> BEGIN; ROLLBACK I
+		MOVE ALL IN c -> MOVE 10000 I`)
+}
+
+// The position of an error counts characters from the start of the client's text, wherever the statement is in it.
+func TestPostgresErrorPositionsInScripts(t *testing.T) {
+	c := connect(t, start(t), "alice")
+	for _, sql := range []string{"SET application_name = 'é';\nSELECT id,\n nope FROM messages", "RESET ALL; PREPARE p AS\nSELECT nope FROM messages",
+		"DECLARE c CURSOR WITH HOLD FOR SELECT nope FROM messages", "RESET ALL; SET jit TO off nope"} {
+		before, _, _ := strings.Cut(sql, "nope")
+		var e *pgconn.PgError
+		if _, err := c.Exec(t.Context(), sql); !errors.As(err, &e) || int(e.Position) != utf8.RuneCountInString(before)+1 {
+			t.Errorf("%q: %+v", sql, e)
+		}
+	}
 }

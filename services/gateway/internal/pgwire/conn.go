@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"context"
-	"crypto/subtle"
 	"errors"
 	"io"
 	"net"
@@ -74,11 +73,13 @@ type conn struct {
 	held *deferred
 	// tx is written by the connection's goroutine, which holds mu then.
 	tx *transaction
+	// stopTimeout frees the timer of the running statement, if it has one.
+	stopTimeout context.CancelFunc
 
 	mu sync.Mutex // guards what follows
-	// end ends the statement that runs; nil between two.
-	end      context.CancelCauseFunc
-	stopping bool
+	// running is the context of the statement that runs, nil between two. shared is the one that the next may use.
+	running, shared *sharedContext
+	stopping        bool
 }
 
 func newConn(s *Server, nc net.Conn, client netip.Addr) *conn {
@@ -199,43 +200,12 @@ func (c *conn) handle(msg pgproto3.FrontendMessage) bool {
 	return c.spill() == nil
 }
 
-// begin starts a statement: its context ends when the client cancels it, its session ends, or the server stops.
-func (c *conn) begin() (ctx context.Context, done func()) {
-	ctx, unbind := c.server.cfg.Auth.BindLong(c.server.ctx, c.sess)
-	ctx, cancel := context.WithCancelCause(ctx)
-	c.mu.Lock()
-	c.end = cancel
-	c.mu.Unlock()
-	release := func() {}
-	if d := time.Duration(c.session.GetStatementTimeoutMs()) * time.Millisecond; d > 0 {
-		ctx, release = context.WithTimeoutCause(ctx, d, dberr.New(dberr.Timeout, "canceling statement due to statement timeout (%s)", d))
-	}
-	return ctx, func() {
-		release()
-		c.mu.Lock()
-		c.end = nil
-		c.mu.Unlock()
-		cancel(context.Canceled)
-		unbind()
-	}
-}
-
-var errCancelled = dberr.New(dberr.Canceled, "canceling statement due to user request")
-
-func (c *conn) cancelStatement(secret []byte) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.end != nil && subtle.ConstantTimeCompare(secret, c.secret) == 1 {
-		c.end(errCancelled)
-	}
-}
-
 // stop ends the connection when its client is not in the middle of something.
 func (c *conn) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopping = true
-	if c.end == nil && c.tx == nil {
+	if c.running == nil && c.tx == nil {
 		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	}
 }
@@ -314,7 +284,7 @@ func (c *conn) ready() bool {
 		c.unlockTransaction()
 	}
 	c.tell()
-	c.send(&pgproto3.ReadyForQuery{TxStatus: c.txStatus()})
+	c.out, _ = (&pgproto3.ReadyForQuery{TxStatus: c.txStatus()}).Encode(c.out) // It cannot fail, and unlike send it allocates nothing.
 	err := c.flush()
 	rowform.Leave(c.out)
 	c.out = nil

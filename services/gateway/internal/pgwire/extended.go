@@ -37,8 +37,8 @@ func (c *conn) extended(msg pgproto3.FrontendMessage) error {
 }
 
 func (c *conn) parse(m *pgproto3.Parse) error {
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	if err := c.admit(ctx); err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func (c *conn) execute(m *pgproto3.Execute) error {
 	if p == nil {
 		return noPortal(m.Portal)
 	}
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	if err := c.admit(ctx); err != nil {
 		return err
 	}

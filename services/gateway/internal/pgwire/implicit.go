@@ -22,6 +22,9 @@ type deferred struct {
 	closes []pgproto3.Close
 }
 
+// deferredNameMax bounds the names in closes. A Close with a longer one is treated like any other message.
+const deferredNameMax = 256
+
 // waits reports whether a statement depends on what follows.
 func (c *conn) waits(p *portal) bool {
 	if c.tx != nil || p.empty() || p.done || p.rows != nil {
@@ -36,13 +39,13 @@ func (c *conn) waits(p *portal) bool {
 // resume runs the statement that waited for a message, and goes on with those that came in between.
 func (c *conn) resume(next pgproto3.FrontendMessage) error {
 	h := c.held
-	if m, ok := next.(*pgproto3.Close); ok {
+	if m, ok := next.(*pgproto3.Close); ok && len(h.closes) < portalsMax && len(m.Name) <= deferredNameMax {
 		h.closes = append(h.closes, *m)
 		return nil
 	}
 	c.held = nil
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	if err := c.server.cfg.Auth.Standing(ctx, c.sess); err != nil { // The client may have waited for long.
 		return err
 	}
@@ -124,8 +127,8 @@ func (c *conn) finishImplicit() {
 	if !c.session.GetImplicit() {
 		return
 	}
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	if err := c.endImplicit(ctx); err != nil {
 		c.report(err)
 	}

@@ -39,15 +39,15 @@ func param(raw []byte, format int16, oid uint32) (*queryv1.Param, error) {
 	if raw == nil {
 		return null, nil
 	}
-	text := string(raw)
-	if format == pgproto3.BinaryFormat {
-		if p, done := binaryParam(raw, oid); done {
-			return p, nil
-		}
-		var err error
-		if text, err = textOf(raw, oid); err != nil {
-			return nil, err
-		}
+	if format != pgproto3.BinaryFormat {
+		return textParam(string(raw), oid)
+	}
+	if p, done := binaryParam(raw, oid); done {
+		return p, nil
+	}
+	text, err := textOf(raw, oid)
+	if err != nil {
+		return nil, err
 	}
 	return textParam(text, oid)
 }

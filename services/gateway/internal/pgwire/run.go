@@ -178,14 +178,15 @@ func (c *conn) answer(ctx context.Context, req *queryv1.ExecuteRequest) (*queryv
 
 // complete ends a statement with PostgreSQL's tag for it.
 func (c *conn) complete(command string, rows uint64) {
-	tag := command
+	var room [32]byte
+	tag := append(room[:0], command...)
 	switch command {
 	case "INSERT":
-		tag = "INSERT 0 " + strconv.FormatUint(rows, 10)
+		tag = strconv.AppendUint(append(tag, " 0 "...), rows, 10)
 	case "SELECT", "UPDATE", "DELETE", "COPY":
-		tag += " " + strconv.FormatUint(rows, 10)
+		tag = strconv.AppendUint(append(tag, ' '), rows, 10)
 	}
-	c.send(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
+	c.out, _ = (&pgproto3.CommandComplete{CommandTag: tag}).Encode(c.out) // It cannot fail, and unlike send it allocates nothing.
 }
 
 // cause prefers the reason why a statement's context ended to what that led to.

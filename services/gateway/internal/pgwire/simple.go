@@ -12,8 +12,8 @@ import (
 func (c *conn) simple(text string) error {
 	c.dropPortal("")
 	c.dropStatement("")
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	if err := c.admit(ctx); err != nil {
 		return err
 	}

@@ -36,8 +36,8 @@ func (c *conn) greet(parameters map[string]string) error {
 		}
 	}
 	c.identity = catalog.IdentityToProto(c.sess.Identity)
-	ctx, done := c.begin()
-	defer done()
+	ctx := c.begin()
+	defer c.done()
 	resp, err := c.step(ctx, &queryv1.StepRequest{Step: &queryv1.StepRequest_Start{Start: &queryv1.SessionStart{Parameters: parameters, ProcessId: c.number}}})
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/router"
 	"github.com/kalamdb/kalamdb-go/internal/rpcnet"
@@ -49,6 +50,8 @@ type Config struct {
 	// Addr is the query node in this process, which is asked while Nodes names none. Empty means "query".
 	Addr string
 	Now  func() time.Time
+	// Catalog returns the state that Nodes answers from. If it is set, the nodes are listed once for each state, not for each call.
+	Catalog func() *catalogview.State
 }
 
 // Pool is a connection to all query nodes.
@@ -66,6 +69,14 @@ type Pool struct {
 	// last are those named last. When the catalog names none any more, each is more likely to answer than nobody:
 	// heartbeats may be late for all of them at once.
 	last []*node
+
+	listed atomic.Pointer[listing]
+}
+
+// listing is what present returned for one state of the catalog.
+type listing struct {
+	state *catalogview.State
+	nodes []*node
 }
 
 // node is one query node.
@@ -246,8 +257,22 @@ func contains(list []*node, n *node) bool {
 	return false
 }
 
-// present lists the nodes that may be asked, and forgets others.
+// present returns the nodes that may be asked.
 func (p *Pool) present() []*node {
+	if p.cfg.Catalog == nil {
+		return p.list()
+	}
+	state := p.cfg.Catalog()
+	l := p.listed.Load()
+	if l == nil || l.state != state {
+		l = &listing{state: state, nodes: p.list()}
+		p.listed.Store(l)
+	}
+	return l.nodes
+}
+
+// list lists the nodes that may be asked, and forgets others.
+func (p *Pool) list() []*node {
 	named := p.cfg.Nodes.Nodes(roleQuery)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,11 +17,15 @@ type Gate struct {
 	places   int64 // running and waiting together
 	occupied atomic.Int64
 	stalled  stalledStreams
+	// release is leave as a value, made once so that Enter allocates nothing.
+	release func()
 }
 
 // New makes a gate for running holders and as many waiting ones as given. Beside them, stalled streams may wait for their clients.
 func New(running, waiting, stalled int) *Gate {
-	return &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting), stalled: stalledStreams{most: stalled}}
+	g := &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting), stalled: stalledStreams{most: stalled}}
+	g.release = g.leave
+	return g
 }
 
 // Enter waits for a slot and returns the function that gives it back. When the queue is full it
@@ -32,9 +36,14 @@ func (g *Gate) Enter(ctx context.Context) (leave func(), err error) {
 		return nil, dberr.New(dberr.RateLimited, "this node is busy: %d statements are running (limit statements_max) and %d are waiting (limit statements_waiting_max)",
 			cap(g.slots), g.places-int64(cap(g.slots))).With(dberr.FieldRetryAfterMS, retryAfterMS)
 	}
+	select { // A free slot is the usual case, and ctx.Done would allocate a channel.
+	case g.slots <- struct{}{}:
+		return g.release, nil
+	default:
+	}
 	select {
 	case g.slots <- struct{}{}:
-		return g.leave, nil
+		return g.release, nil
 	case <-ctx.Done():
 		g.occupied.Add(-1)
 		return nil, dberr.FromStatus(ctx.Err())
