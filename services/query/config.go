@@ -61,7 +61,7 @@ type Config struct {
 	StatementsWaitingMax int             `toml:"statements_waiting_max" doc:"maximum number of queued requests; further requests are rejected"`
 	StalledResultsMax    int             `toml:"stalled_results_max" doc:"maximum number of streamed results whose clients have stopped reading; beyond it, the oldest one of the account that has the most fails; keep it below engine_connections"`
 	SQLBytesMax          int             `toml:"sql_bytes_max" doc:"maximum bytes of SQL text in one request"`
-	Engine               string          `toml:"engine" doc:"engine that runs queries: auto, or for diagnosis rows (the row executor only) or duckdb (DuckDB only)"`
+	Engine               string          `toml:"engine" doc:"engine that runs queries: auto, or for diagnosis rows (the row executor only) or duckdb (DuckDB for every part of a plan that it can compute)"`
 	StatementMemoryBytes int64           `toml:"statement_memory_bytes" doc:"memory that one statement may use on a query node for sorting, hashing and computed values; one account may use twice as much, and all accounts four times as much"`
 	EngineMemoryBytes    int64           `toml:"engine_memory_bytes" doc:"memory limit of the query engine"`
 	EngineThreads        int             `toml:"engine_threads" doc:"number of threads of the query engine"`

@@ -5,7 +5,8 @@
 // expressions, one for each operator, within the limits below. Values reach it as parameters.
 //
 // This file finds the subtrees. relation.go, join.go and fold.go translate operators, and expr.go expressions. scan.go
-// and filter.go derive what storage is asked for, and plain.go recognizes plans that are a single scan request.
+// and filter.go derive what storage is asked for, and direct.go and plain.go find the subtrees and the plans that
+// storage computes alone.
 package analytic
 
 import (
@@ -67,7 +68,7 @@ func Split(ctx context.Context, q *bind.Query, options Options) *Variant {
 	for i, e := range plan.Output {
 		plan.Output[i] = s.subqueries(e)
 	}
-	if len(s.subtrees) == 0 {
+	if len(s.subtrees) == 0 || s.lookups && !s.reduced && !s.Always {
 		return nil
 	}
 	return &Variant{Plan: &plan, Subtrees: s.subtrees}
@@ -82,16 +83,27 @@ type splitter struct {
 	// reads counts the places in the whole plan that read each slot.
 	reads    map[tree.Slot]int
 	subtrees []*Subtree
+	// lookups says that a scan which is restarted for other rows remains. In a variant each restart is a request to
+	// storage, which pays only if a subtree has reduced these rows by grouping or a limit.
+	lookups, reduced bool
+}
+
+func (s *splitter) external(subtree *Subtree, slots []tree.Slot) *tree.Node {
+	s.subtrees = append(s.subtrees, subtree)
+	s.reduced = s.reduced || subtree.Counts
+	return &tree.Node{Op: tree.External, Slots: slots, Count: len(s.subtrees) - 1}
 }
 
 // node returns a copy of n with its largest qualifying subtrees replaced. once says that n is not restarted.
 func (s *splitter) node(n *tree.Node, once bool) *tree.Node {
 	if once && n.Op != tree.Hash && len(s.subtrees) < subtreesMax && s.ctx.Err() == nil {
-		if subtree, slots := s.generate(n); subtree != nil {
-			s.subtrees = append(s.subtrees, subtree)
-			return &tree.Node{Op: tree.External, Slots: slots, Count: len(s.subtrees) - 1}
+		for _, replace := range []func(*tree.Node) *tree.Node{s.count, s.generate, s.filter} {
+			if out := replace(n); out != nil {
+				return out
+			}
 		}
 	}
+	s.lookups = s.lookups || !once && n.Op == tree.TableScan && s.tables[n.Scan.Table].Stored != nil
 	out := detached(n)
 	out.EachExpr(func(e **tree.Expr) { *e = s.subqueries(*e) })
 	for i, in := range n.Inputs {
@@ -149,34 +161,34 @@ func (s *splitter) subqueries(e *tree.Expr) *tree.Expr {
 	})
 }
 
-// readAbove returns the columns of a subtree's relation that the rest of the plan reads.
-func (s *splitter) readAbove(n *tree.Node, r relation) (slots []tree.Slot) {
+// readAbove returns those of a subtree's slots that the rest of the plan reads.
+func (s *splitter) readAbove(n *tree.Node, own []tree.Slot) (slots []tree.Slot) {
 	within := map[tree.Slot]int{}
 	n.WalkExprs(func(e *tree.Expr) {
 		if e.Op == tree.Column {
 			within[e.Slot]++
 		}
 	})
-	for slot := range r.columns {
+	for _, slot := range own {
 		if s.reads[slot] > within[slot] {
 			slots = append(slots, slot)
 		}
 	}
-	slices.Sort(slots)
 	return slots
 }
 
-// generate translates a subtree, and returns the slots of its result. It is nil if the subtree stays.
-func (s *splitter) generate(n *tree.Node) (*Subtree, []tree.Slot) {
+// generate replaces a subtree by a statement for DuckDB; nil if it stays.
+func (s *splitter) generate(n *tree.Node) *tree.Node {
 	g := &generator{splitter: s, out: &Subtree{}, nextSlot: s.frame}
 	r := g.relation(n)
 	// Without a scan of a whole table, an index join reads far fewer rows than DuckDB's hash join would.
-	if g.refused || len(r.pending) > 0 || !r.worthwhile || g.lookups && !g.whole && !s.Always {
-		return nil, nil
+	if g.refused || len(r.pending) > 0 || !r.worthwhile || g.indexJoin && !g.whole && !s.Always {
+		return nil
 	}
-	slots := s.readAbove(n, r)
-	if g.finish(r, slots); g.refused {
-		return nil, nil
-	}
-	return g.out, slots
+	slots := s.readAbove(n, r.columns.slots())
+	g.finish(r, slots)
+	n.Walk(func(n *tree.Node) {
+		s.reduced = s.reduced || n.Op == tree.Aggregate || n.Op == tree.Distinct || n.Limit != nil
+	})
+	return s.external(g.out, slots)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -41,6 +42,8 @@ func (s scope) with(other scope) scope {
 	maps.Copy(out, other)
 	return out
 }
+
+func (s scope) slots() []tree.Slot { return slices.Sorted(maps.Keys(s)) }
 
 // split separates the conditions that read only slots of the scope.
 func (s scope) split(conditions []*tree.Expr) (own, outer []*tree.Expr) {

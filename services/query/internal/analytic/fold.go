@@ -19,7 +19,7 @@ func (g *generator) aggregate(n *tree.Node, in relation) relation {
 	keys := g.keys(&in, n.Keys)
 	for i, key := range keys {
 		r.columns[n.Slots[i]] = g.define(&list, key)
-		r.order = append(r.order, sortKey{column: r.columns[n.Slots[i]].text})
+		r.order = append(r.order, sortKey{column: r.columns[n.Slots[i]]})
 	}
 	for i, call := range n.Calls {
 		r.columns[n.Slots[len(keys)+i]] = g.folded(&list, g.aggregateCall(call, in.columns))

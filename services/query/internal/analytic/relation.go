@@ -26,8 +26,8 @@ type generator struct {
 	nextSlot tree.Slot
 	// inSubquery is set while the query of an expression is translated.
 	inSubquery bool
-	// whole says that a scan reads a whole table, and lookups that one finds its rows by those of another.
-	whole, lookups bool
+	// whole says that a scan reads a whole table, and indexJoin that one finds its rows by those of another.
+	whole, indexJoin bool
 }
 
 // relation is the result of a step.
@@ -48,7 +48,7 @@ type relation struct {
 }
 
 type sortKey struct {
-	column                 string
+	column                 fragment
 	descending, nullsFirst bool
 }
 
@@ -56,11 +56,14 @@ func orderBy(keys []sortKey) string {
 	var list []string
 	seen := map[string]bool{}
 	for _, k := range keys {
-		if seen[k.column] {
+		if seen[k.column.text] {
 			continue
 		}
-		seen[k.column] = true
-		text, nulls := k.column, " NULLS LAST"
+		seen[k.column.text] = true
+		text, nulls := k.column.text, " NULLS LAST"
+		if k.column.typ.IsFloat() { // DuckDB restores a sorted column from its key, in which -0 has become 0
+			text += " + 0"
+		}
 		if k.descending {
 			text += " DESC"
 		}
@@ -133,14 +136,14 @@ func (g *generator) sortKeys(r *relation, order []tree.SortKey) (keys []sortKey)
 		exprs[i] = key.Expr
 	}
 	for i, column := range g.keys(r, exprs) {
-		keys = append(keys, sortKey{column.text, order[i].Descending, order[i].NullsFirst})
+		keys = append(keys, sortKey{column, order[i].Descending, order[i].NullsFirst})
 	}
 	return keys
 }
 
 func ascending(columns []fragment) (keys []sortKey) {
 	for _, c := range columns {
-		keys = append(keys, sortKey{column: c.text})
+		keys = append(keys, sortKey{column: c})
 	}
 	return keys
 }
@@ -237,8 +240,8 @@ func (g *generator) distinct(n *tree.Node, r relation) relation {
 	names := texts(keys)
 	isKey := func(column string) bool { return slices.Contains(names, column) }
 	r.worthwhile = true
-	if slices.ContainsFunc(g.readAbove(n, r), func(s tree.Slot) bool { return !isKey(r.columns[s].text) }) ||
-		slices.ContainsFunc(r.order[:r.required], func(k sortKey) bool { return !isKey(k.column) }) {
+	if slices.ContainsFunc(g.readAbove(n, r.columns.slots()), func(s tree.Slot) bool { return !isKey(r.columns[s].text) }) ||
+		slices.ContainsFunc(r.order[:r.required], func(k sortKey) bool { return !isKey(k.column.text) }) {
 		r.name = g.step("SELECT * FROM " + r.name + " QUALIFY row_number() OVER (PARTITION BY " + strings.Join(names, ", ") + orderBy(r.order) + ") = 1")
 		return r
 	}

@@ -167,6 +167,6 @@ func (g *generator) scan(n *tree.Node, conditions []*tree.Expr) relation {
 		s.step, r.source = r.name, s
 	}
 	g.whole = g.whole || g.Whole(n)
-	g.lookups = g.lookups || slices.ContainsFunc(rest, func(term *tree.Expr) bool { return !isFixed(term.Args[len(term.Args)-1]) })
+	g.indexJoin = g.indexJoin || slices.ContainsFunc(rest, func(term *tree.Expr) bool { return !isFixed(term.Args[len(term.Args)-1]) })
 	return r
 }

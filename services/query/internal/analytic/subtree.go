@@ -11,11 +11,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
-// Subtree is one statement for DuckDB. It holds no parameter values, so executions share it.
+// Subtree is a statement for DuckDB, or a scan. It holds no parameter values, so executions share it.
 type Subtree struct {
-	// SQL reads Scans[i] as kalam_scan(i). Its row counts are placeholders, which Bind fills in.
-	SQL   string
-	Scans []*Scan
+	// SQL reads Scans[i] as kalam_scan(i). Its row counts are placeholders, which Bind fills in. Without SQL, the
+	// result is the rows of the only scan, or their number if Counts is set.
+	SQL    string
+	Counts bool
+	Scans  []*Scan
 	// Columns are the types of the result's columns, one for each slot of the External operator.
 	Columns []catalog.Type
 

@@ -16,6 +16,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
@@ -98,6 +99,8 @@ type Statement struct {
 // Engine runs statements. It is safe for concurrent use.
 type Engine struct {
 	cfg Config
+	// parked counts the results that Rows.Park has marked.
+	parked atomic.Int64
 
 	mu      sync.Mutex // guards current
 	current *instance  // nil once closed
@@ -149,6 +152,10 @@ func (e *Engine) Query(ctx context.Context, s Statement) (*Rows, error) {
 	rows.engine = e
 	return rows, nil
 }
+
+// Congested reports whether half of the connections belong to results that wait for their clients. A caller that has
+// another way to run its statement should take it.
+func (e *Engine) Congested() bool { return 2*e.parked.Load() >= int64(e.cfg.Connections) }
 
 // connection waits for a connection of the DuckDB in use.
 func (e *Engine) connection(ctx context.Context) (*conn, error) {

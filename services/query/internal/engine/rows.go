@@ -34,6 +34,7 @@ type Rows struct {
 	cancel      context.CancelFunc
 	interrupted func()
 	err         error // what ended the stream, io.EOF included
+	parked      bool
 }
 
 // Schema describes the result; each field's metadata holds its type.
@@ -165,10 +166,19 @@ func (r *Rows) explain(err error) error {
 	return err
 }
 
+// Park notes that the rest of the result is read only as fast as a client asks for it. Call it at most once.
+func (r *Rows) Park() {
+	r.parked = true
+	r.engine.parked.Add(1)
+}
+
 // Release ends the statement and frees everything.
 func (r *Rows) Release() {
 	if r.conn == nil {
 		return
+	}
+	if r.parked {
+		r.engine.parked.Add(-1)
 	}
 	r.cancel()
 	c := r.conn

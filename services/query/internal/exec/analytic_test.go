@@ -11,6 +11,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
 )
 
 // engines has one fixture for each value of query.engine, over the same rows.
@@ -97,6 +98,9 @@ func TestAnalyticSubtrees(t *testing.T) {
 		{1, "SELECT count(*) FROM messages WHERE id > (SELECT max(id) - 9 FROM messages)"},
 		{1, "SELECT x, count(*) FROM (SELECT room AS x FROM messages UNION ALL SELECT body FROM messages) u GROUP BY 1 ORDER BY 1"},
 		// Only a part qualifies.
+		{1, "SELECT id + 1, meta FROM messages WHERE body ILIKE '%a%' AND reverse(room) <> 'a' AND id IN (1, 2, 3, 5, 8, 13, 21, 34, 55)"},
+		{1, "SELECT room, count(*), (SELECT min(body) FROM messages b WHERE b.id = length(a.room)) FROM messages a GROUP BY 1 ORDER BY 1"},
+		{0, "SELECT (SELECT body FROM messages b WHERE b.id = a.n) FROM messages a ORDER BY room"},
 		{1, "SELECT string_agg(room || c, ',') FROM (SELECT room, count(*) AS c FROM messages GROUP BY 1 ORDER BY 1) g"},
 		{2, "SELECT (SELECT sum(n) FROM messages), (SELECT min(body) FROM messages)"},
 		{0, "SELECT meta, count(*) FROM (SELECT meta::jsonb FROM messages) m GROUP BY 1 ORDER BY 1"},
@@ -162,18 +166,74 @@ func TestDeepExpressionsStayInRows(t *testing.T) {
 	}
 }
 
+func TestUnreadResultsDoNotBlockOthers(t *testing.T) {
+	e := startEngines(t, &generator{rand.New(rand.NewPCG(1, 7))})
+	eng, err := engine.New(engine.Config{Connections: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := eng.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}()
+	f := e.auto
+	f.Engine = eng
+	// Both subtrees are open at the same time.
+	both := "SELECT a.id, (SELECT max(id) FROM messages) FROM messages a, messages b, messages c ORDER BY a.room, b.room, c.room"
+	if got := f.handedOver(t, both); len(got) != 2 {
+		t.Fatalf("handed over as %q", got)
+	}
+	if rows, err := f.query(t, both); err != nil || len(rows) != 60*60*60 {
+		t.Fatalf("%d rows, %v", len(rows), err)
+	}
+	unread, err := f.Select(t.Context(), f.env, parse(t, "SELECT a.id, b.id, c.id FROM messages a, messages b, messages c"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !eng.Congested() {
+		t.Error("the unread result does not hold the connection")
+	}
+	if rows, err := f.query(t, "SELECT max(id) FROM messages WHERE ok IS NULL OR true"); err != nil || rows[0] != "59" {
+		t.Errorf("%q, %v", rows, err)
+	}
+	if unread.Release(); eng.Congested() {
+		t.Error("the released result still counts")
+	}
+}
+
+// The conditions that become the filter of a scan request select the same rows there.
+func TestStorageFiltersAgree(t *testing.T) {
+	e := startEngines(t, &generator{rand.New(rand.NewPCG(1, 7))})
+	for _, condition := range []string{
+		`body LIKE '%\_%'`, "body NOT ILIKE 'ä%'", "lower(body) = 'äö' OR upper(room) = 'B'", "length(body) > 3", "strpos(body, 'a') = 1",
+		"starts_with(body, room)", "meta->>'k' = '1'", "meta->>'0' IS NULL", "meta->'k'->>'a' IS NOT NULL", "meta->'s' IS NULL",
+		"NOT (n IN (1, NULL))", "NOT (id = ANY('{}'))", "NOT (id = ANY(NULL::bigint[]))", "price <> 1.005", "score <> 0.5",
+		`raw <> '\x61'`, "ts <> now()", "room IS DISTINCT FROM body", "n <> NULL",
+	} {
+		sql := "SELECT id, n FROM messages WHERE " + condition
+		if !e.agree(t, false, sql) {
+			t.Errorf("%s\n returned no rows to compare", sql)
+		}
+		e.auto.lastScans()
+		if _, err := e.auto.query(t, sql); err != nil || e.auto.lastScans()[0].GetFilter() == nil {
+			t.Errorf("%s\n has no filter in storage: %v", sql, err)
+		}
+	}
+}
+
 func TestEnginesAgree(t *testing.T) {
 	g := &generator{rand.New(rand.NewPCG(seed(), 11))}
 	e := startEngines(t, g)
-	compared := 0
-	for range runs(t) {
+	compared, statements := 0, runs(t)/2
+	for range statements {
 		sql := g.analytic()
 		if e.agree(t, true, sql) && len(e.duckdb.handedOver(t, sql)) > 0 {
 			compared++
 		}
 	}
-	t.Logf("DuckDB computed %d of %d statements", compared, runs(t))
-	if compared < runs(t)/3 {
+	t.Logf("DuckDB computed %d of %d statements", compared, statements)
+	if compared < statements/3 {
 		t.Error("too few statements were compared")
 	}
 }

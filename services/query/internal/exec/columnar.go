@@ -71,7 +71,8 @@ func evaluator(ctx context.Context, env *plan.Env) analytic.Evaluate {
 	return func(e *tree.Expr) (datum.Datum, error) { return eval.Once(e, functionEnv(ctx, env), env.Params) }
 }
 
-// openColumnar starts a faster form of a plan. The rows are nil if it has none for these parameters.
+// openColumnar starts a faster form of a plan. The rows are nil if it has none for these parameters, or if it
+// might have to wait for the clients of other statements.
 func (r *Runner) openColumnar(ctx context.Context, state *catalogview.State, env *plan.Env, p *prepared, m *readSet) (Rows, error) {
 	if r.Force != ForceDuckDB {
 		if rows, err := r.openPlain(ctx, state, env, p); rows != nil || err != nil {
@@ -83,7 +84,7 @@ func (r *Runner) openColumnar(ctx context.Context, state *catalogview.State, env
 		return nil, nil
 	}
 	for _, s := range variant.subtrees {
-		if s.Bind(evaluator(ctx, env)) == nil {
+		if s.SQL != "" && r.Engine.Congested() || s.Bind(evaluator(ctx, env)) == nil {
 			return nil, nil
 		}
 	}

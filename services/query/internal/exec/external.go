@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/util"
@@ -19,16 +20,20 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
 )
 
-// An External operator runs its subtree in DuckDB, which opens the scans when it gets to them.
+// An External operator runs its subtree in DuckDB, which opens the scans when it gets to them, or reads the one scan
+// that is all of the subtree.
 
 // externalCursor reads the result of a subtree.
 type externalCursor struct {
 	batchCursor
 	subtree *analytic.Subtree
+	// count is the result of a subtree that counts rows, and counted says that Next has yet to produce it.
+	count   int64
+	counted bool
 }
 
 func newExternalCursor(x *localExecution, n *tree.Node) *externalCursor {
-	c := &externalCursor{batchCursor{x: x, node: n, row: make([]datum.Datum, len(n.Slots))}, x.prepared.subtrees[n.Count]}
+	c := &externalCursor{batchCursor: batchCursor{x: x, node: n, row: make([]datum.Datum, len(n.Slots))}, subtree: x.prepared.subtrees[n.Count]}
 	for i, t := range c.subtree.Columns {
 		c.columns, c.positions = append(c.columns, catalog.Column{Type: t}), append(c.positions, i)
 	}
@@ -40,44 +45,76 @@ func (c *externalCursor) Seek(env *builtin.Env, _ *rowexec.Request) error {
 	c.stop()
 	x := c.x
 	defer x.work.Pause()()
+	bound := c.subtree.Bind(evaluator(env.Context, x.env))
+	if bound == nil { // it has worked before the plan was chosen
+		if err := env.Context.Err(); err != nil {
+			return dberr.FromStatus(err)
+		}
+		return dberr.New(dberr.Internal, "the values of a subtree cannot be computed")
+	}
+	tables := make([]engine.Table, len(c.subtree.Scans))
+	for i, scan := range c.subtree.Scans {
+		request, err := x.runner.boundScan(env.Context, x.env, scan, bound.Requests[i])
+		if err != nil {
+			return err
+		}
+		tables[i] = x.engineTable(scan, request)
+	}
+	if c.env = env; bound.SQL == "" {
+		return c.scan(tables[0])
+	}
+	return c.query(engine.Statement{User: x.env.Identity.UserID, SQL: bound.SQL, Params: bound.Params, Tables: tables})
+}
+
+func (c *externalCursor) query(statement engine.Statement) error {
+	x := c.x
 	// Statements that each held one of the engine's connections and waited for another could block each other.
-	if err := x.engineRows.readAhead(allBytes); err != nil {
+	if err := x.engineRows.readAhead(math.MaxInt); err != nil {
 		return err
 	}
-	statement, err := x.engineStatement(env.Context, c.subtree)
+	rows, err := x.runner.Engine.Query(c.env.Context, statement)
 	if err != nil {
 		return err
 	}
-	rows, err := x.runner.Engine.Query(env.Context, statement)
+	x.engineRows = &engineRows{rows: rows, env: c.env}
+	c.source = x.engineRows
+	if err = x.engineRows.readAhead(readAheadBytes); x.engineRows.rows != nil {
+		rows.Park()
+	}
+	return err
+}
+
+func (c *externalCursor) scan(t engine.Table) error {
+	source, err := t.Open(c.env.Context, c.positions[:len(t.Columns)])
 	if err != nil {
 		return err
 	}
-	x.engineRows = &engineRows{rows: rows, env: env}
-	c.env, c.source = env, x.engineRows
-	return x.engineRows.readAhead(readAheadBytes)
+	if c.source = source; !c.subtree.Counts {
+		return nil
+	}
+	for c.count = 0; ; {
+		batch, err := source.Next(c.env.Context)
+		if err != nil {
+			c.stop()
+			if c.counted = errors.Is(err, io.EOF); c.counted {
+				return nil
+			}
+			return err
+		}
+		c.count += batch.NumRows()
+		batch.Release()
+	}
 }
 
 // Next implements rowexec.Cursor.
 func (c *externalCursor) Next(frame []datum.Datum) (bool, error) {
+	if c.counted {
+		frame[c.node.Slots[0]], c.counted = datum.Int(c.count), false
+		return true, nil
+	}
 	more, err := c.advance()
 	c.produce(c.row, frame)
 	return more, err
-}
-
-func (x *localExecution) engineStatement(ctx context.Context, subtree *analytic.Subtree) (engine.Statement, error) {
-	bound := subtree.Bind(evaluator(ctx, x.env))
-	if bound == nil { // it has worked before the plan was chosen
-		return engine.Statement{}, dberr.New(dberr.Internal, "the values of an analytic subtree cannot be computed: %w", context.Cause(ctx))
-	}
-	s := engine.Statement{User: x.env.Identity.UserID, SQL: bound.SQL, Params: bound.Params}
-	for i, scan := range subtree.Scans {
-		request, err := x.runner.boundScan(ctx, x.env, scan, bound.Requests[i])
-		if err != nil {
-			return s, err
-		}
-		s.Tables = append(s.Tables, x.engineTable(scan, request))
-	}
-	return s, nil
 }
 
 func (x *localExecution) engineTable(scan *analytic.Scan, request *tableScan) engine.Table {
@@ -100,12 +137,8 @@ func (x *localExecution) engineTable(scan *analytic.Scan, request *tableScan) en
 	return t
 }
 
-const (
-	// readAheadBytes is the size up to which a result gives its connection back before the client reads any of it.
-	readAheadBytes = 1 << 20
-	// allBytes leaves the limit to the statement's budget.
-	allBytes = 1 << 62
-)
+// readAheadBytes is the size up to which a result gives its connection back before the client reads any of it.
+const readAheadBytes = 1 << 20
 
 // engineRows is a result of DuckDB of which some batches may have been read ahead.
 type engineRows struct {
