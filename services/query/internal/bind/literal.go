@@ -8,7 +8,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
@@ -77,9 +76,6 @@ func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 		}
 		if to.Is(types.Text) {
 			return relabel(e, to), nil
-		}
-		if to.IsInteger() { // as a bigint first, which is the type that the errors of released versions name
-			return b.coerce(&tree.Expr{Op: tree.ViaText, Type: types.Int8, Args: []*tree.Expr{e}}, to, builtin.Assignment)
 		}
 		return &tree.Expr{Op: tree.ViaText, Type: to, Args: []*tree.Expr{e}}, nil
 	}
