@@ -114,7 +114,7 @@ func (q *Query) build() error {
 	q.long = longwork.New()
 	q.engine, err = engine.New(engine.Config{MemoryBytes: q.cfg.EngineMemoryBytes, Threads: q.cfg.EngineThreads,
 		Connections: q.cfg.EngineConnections, StatementTimeout: time.Duration(q.cfg.StatementTimeout),
-		Long: q.long, SnowflakeID: nextID, Now: q.cfg.Now, Logger: q.cfg.Logger})
+		Long: q.long, Logger: q.cfg.Logger})
 	if err != nil {
 		return err
 	}

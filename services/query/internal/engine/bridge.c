@@ -10,12 +10,9 @@ typedef uint64_t idx_t;
 typedef void (*delete_fn)(void *);
 typedef void (*info_fn)(void *);
 typedef void (*table_fn)(void *, void *);
-typedef void (*scalar_fn)(void *, void *, void *);
-typedef bool (*cast_fn)(void *, idx_t, void *, void *);
 
 extern void *duckdb_create_logical_type(int type);
 extern void duckdb_destroy_logical_type(void **type);
-extern void duckdb_logical_type_set_alias(void *type, const char *alias);
 extern void *duckdb_create_table_function(void);
 extern void duckdb_destroy_table_function(void **f);
 extern void duckdb_table_function_set_name(void *f, const char *name);
@@ -38,38 +35,6 @@ extern void duckdb_bind_set_bind_data(void *info, void *data, delete_fn destroy)
 extern void *duckdb_init_get_bind_data(void *info);
 extern void duckdb_init_set_init_data(void *info, void *data, delete_fn destroy);
 extern void *duckdb_function_get_init_data(void *info);
-extern void *duckdb_create_scalar_function(void);
-extern void duckdb_destroy_scalar_function(void **f);
-extern void duckdb_scalar_function_set_name(void *f, const char *name);
-extern void duckdb_scalar_function_set_volatile(void *f);
-extern void duckdb_scalar_function_set_varargs(void *f, void *type);
-extern void duckdb_scalar_function_set_special_handling(void *f);
-extern int duckdb_register_scalar_function(void *conn, void *f);
-extern void *duckdb_create_list_type(void *type);
-extern void duckdb_scalar_function_add_parameter(void *f, void *type);
-extern void duckdb_scalar_function_set_return_type(void *f, void *type);
-extern void duckdb_scalar_function_set_extra_info(void *f, void *extra, delete_fn destroy);
-extern void *duckdb_scalar_function_get_extra_info(void *info);
-extern void duckdb_scalar_function_set_init(void *f, info_fn init);
-extern void duckdb_scalar_function_init_get_client_context(void *info, void **ctx);
-extern void *duckdb_scalar_function_init_get_extra_info(void *info);
-extern void duckdb_scalar_function_init_set_state(void *info, void *state, delete_fn destroy);
-extern void *duckdb_scalar_function_get_state(void *info);
-extern void duckdb_scalar_function_set_function(void *f, scalar_fn function);
-extern void *duckdb_create_scalar_function_set(const char *name);
-extern void duckdb_destroy_scalar_function_set(void **set);
-extern int duckdb_add_scalar_function_to_set(void *set, void *f);
-extern int duckdb_register_scalar_function_set(void *conn, void *set);
-extern void *duckdb_create_cast_function(void);
-extern void duckdb_destroy_cast_function(void **f);
-extern void duckdb_cast_function_set_source_type(void *f, void *type);
-extern void duckdb_cast_function_set_target_type(void *f, void *type);
-extern void duckdb_cast_function_set_implicit_cast_cost(void *f, int64_t cost);
-extern void duckdb_cast_function_set_function(void *f, cast_fn function);
-extern int duckdb_register_cast_function(void *conn, void *f);
-extern void *duckdb_vector_get_data(void *vector);
-extern uint64_t *duckdb_vector_get_validity(void *vector);
-extern void duckdb_vector_ensure_validity_writable(void *vector);
 extern void *duckdb_schema_from_arrow(void *conn, struct ArrowSchema *schema, void **out);
 extern void duckdb_destroy_arrow_converted_schema(void **schema);
 extern void *duckdb_data_chunk_from_arrow(void *conn, struct ArrowArray *array, void *schema, void **out);
@@ -82,7 +47,7 @@ extern bool duckdb_error_data_has_error(void *error);
 extern const char *duckdb_error_data_message(void *error);
 extern void duckdb_destroy_error_data(void **error);
 
-enum { type_bigint = 5, type_any = 34 };
+enum { type_bigint = 5 };
 
 // take_message returns a copy of the error's text, or NULL when there is none, and destroys it.
 static char *take_message(void *error) {
@@ -104,17 +69,6 @@ static uint64_t take_connection_id(void *ctx) {
 	return id;
 }
 
-static void scalar_destroy(void *data) { kalamScalarClose((uintptr_t)data); }
-
-// scalar_init runs for each place of a statement that calls a function, in each thread.
-static void scalar_init(void *info) {
-	void *ctx = NULL;
-	duckdb_scalar_function_init_get_client_context(info, &ctx);
-	uintptr_t function = (uintptr_t)duckdb_scalar_function_init_get_extra_info(info);
-	uintptr_t site = kalamScalarInit(function, take_connection_id(ctx));
-	duckdb_scalar_function_init_set_state(info, (void *)site, scalar_destroy);
-}
-
 bool kalam_register_scan(void *conn, const char *name, uintptr_t engine) {
 	void *f = duckdb_create_table_function();
 	void *type = duckdb_create_logical_type(type_bigint);
@@ -129,100 +83,6 @@ bool kalam_register_scan(void *conn, const char *name, uintptr_t engine) {
 	duckdb_destroy_logical_type(&type);
 	duckdb_destroy_table_function(&f);
 	return state == 0;
-}
-
-bool kalam_register_scalar(void *conn, const char *name, uintptr_t function, bool is_volatile, int argc,
-                           int overloads, const int *arg_types, int result_like, int result_type, bool json) {
-	void *set = duckdb_create_scalar_function_set(name);
-	bool ok = true;
-	for (int i = 0; i < overloads && ok; i++) {
-		void *f = duckdb_create_scalar_function();
-		duckdb_scalar_function_set_name(f, name);
-		for (int a = 0; a < argc; a++) {
-			void *type = duckdb_create_logical_type(arg_types[i * argc + a]);
-			duckdb_scalar_function_add_parameter(f, type);
-			duckdb_destroy_logical_type(&type);
-		}
-		void *result = duckdb_create_logical_type(result_like < 0 ? result_type : arg_types[i * argc + result_like]);
-		if (json) {
-			duckdb_logical_type_set_alias(result, "JSON");
-		}
-		duckdb_scalar_function_set_return_type(f, result);
-		duckdb_destroy_logical_type(&result);
-		if (is_volatile) {
-			duckdb_scalar_function_set_volatile(f);
-		}
-		duckdb_scalar_function_set_extra_info(f, (void *)function, NULL);
-		duckdb_scalar_function_set_init(f, scalar_init);
-		duckdb_scalar_function_set_function(f, kalamScalar);
-		ok = duckdb_add_scalar_function_to_set(set, f) == 0;
-		duckdb_destroy_scalar_function(&f);
-	}
-	ok = ok && duckdb_register_scalar_function_set(conn, set) == 0;
-	duckdb_destroy_scalar_function_set(&set);
-	return ok;
-}
-
-bool kalam_register_general(void *conn, const char *name, uintptr_t function, int result_type, bool json, bool list, bool is_volatile) {
-	void *f = duckdb_create_scalar_function();
-	void *any = duckdb_create_logical_type(type_any);
-	void *result = duckdb_create_logical_type(result_type);
-	if (json) {
-		duckdb_logical_type_set_alias(result, "JSON");
-	}
-	if (list) {
-		void *item = result;
-		result = duckdb_create_list_type(item);
-		duckdb_destroy_logical_type(&item);
-	}
-	duckdb_scalar_function_set_name(f, name);
-	duckdb_scalar_function_set_varargs(f, any);
-	duckdb_scalar_function_set_special_handling(f);
-	duckdb_scalar_function_set_return_type(f, result);
-	duckdb_scalar_function_set_extra_info(f, (void *)function, NULL);
-	duckdb_scalar_function_set_init(f, scalar_init);
-	duckdb_scalar_function_set_function(f, kalamScalar);
-	if (is_volatile) {
-		duckdb_scalar_function_set_volatile(f);
-	}
-	int state = duckdb_register_scalar_function(conn, f);
-	duckdb_destroy_logical_type(&result);
-	duckdb_destroy_logical_type(&any);
-	duckdb_destroy_scalar_function(&f);
-	return state == 0;
-}
-
-// cast_same copies values of eight bytes, which mean the same in both types.
-static bool cast_same(void *info, idx_t count, void *input, void *output) {
-	(void)info;
-	memcpy(duckdb_vector_get_data(output), duckdb_vector_get_data(input), count * sizeof(int64_t));
-	uint64_t *valid = duckdb_vector_get_validity(input);
-	if (valid) {
-		duckdb_vector_ensure_validity_writable(output);
-		memcpy(duckdb_vector_get_validity(output), valid, (count + 63) / 64 * sizeof(uint64_t));
-	}
-	return true;
-}
-
-static bool register_cast(void *conn, void *from, void *to, int64_t implicit_cost) {
-	void *f = duckdb_create_cast_function();
-	duckdb_cast_function_set_source_type(f, from);
-	duckdb_cast_function_set_target_type(f, to);
-	duckdb_cast_function_set_implicit_cast_cost(f, implicit_cost);
-	duckdb_cast_function_set_function(f, cast_same);
-	bool ok = duckdb_register_cast_function(conn, f) == 0;
-	duckdb_destroy_cast_function(&f);
-	return ok;
-}
-
-bool kalam_register_alias(void *conn, int type, const char *alias) {
-	void *plain = duckdb_create_logical_type(type);
-	void *aliased = duckdb_create_logical_type(type);
-	duckdb_logical_type_set_alias(aliased, alias);
-	bool ok = register_cast(conn, aliased, plain, 1) && register_cast(conn, plain, aliased, -1);
-	duckdb_destroy_logical_type(&aliased);
-	duckdb_destroy_logical_type(&plain);
-	return ok;
 }
 
 uintptr_t kalam_thread(void) { return (uintptr_t)pthread_self(); }
@@ -262,10 +122,6 @@ void kalam_init_set(void *info, uintptr_t handle) {
 }
 
 uintptr_t kalam_function_init_data(void *info) { return (uintptr_t)duckdb_function_get_init_data(info); }
-
-uintptr_t kalam_scalar_function(void *info) { return (uintptr_t)duckdb_scalar_function_get_extra_info(info); }
-
-uintptr_t kalam_scalar_site(void *info) { return (uintptr_t)duckdb_scalar_function_get_state(info); }
 
 char *kalam_schema_from_arrow(void *conn, struct ArrowSchema *schema, void **out) {
 	return take_message(duckdb_schema_from_arrow(conn, schema, out));

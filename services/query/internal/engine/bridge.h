@@ -14,20 +14,6 @@ struct ArrowArray;
 // kalam_register_scan registers the table function of an engine; false on failure.
 bool kalam_register_scan(void *conn, const char *name, uintptr_t engine);
 
-// kalam_register_scalar registers one overload set of a scalar function whose result has the type of
-// argument result_like, or the type result_type when result_like is negative, and the alias JSON if
-// asked for. arg_types holds argc types for each of the overloads.
-bool kalam_register_scalar(void *conn, const char *name, uintptr_t function, bool is_volatile, int argc,
-                           int overloads, const int *arg_types, int result_like, int result_type, bool json);
-
-// kalam_register_general registers a scalar function that takes any number of arguments of any type, NULL too.
-// Its result has the type result_type, with the alias JSON if asked for, or is a list of such values.
-bool kalam_register_general(void *conn, const char *name, uintptr_t function, int result_type, bool json, bool list, bool is_volatile);
-
-// kalam_register_alias lets functions that take a type of eight bytes take its alias too, for which DuckDB
-// finds no functions otherwise. False on failure.
-bool kalam_register_alias(void *conn, int type, const char *alias);
-
 // kalam_bind_engine returns what kalam_register_scan was given.
 uintptr_t kalam_bind_engine(void *info);
 // kalam_bind_slot returns the scan's slot number; negative when the parameter is not one.
@@ -41,10 +27,6 @@ void kalam_bind_set(void *info, uintptr_t handle);
 uintptr_t kalam_init_bind_data(void *info);
 void kalam_init_set(void *info, uintptr_t handle);
 uintptr_t kalam_function_init_data(void *info);
-// kalam_scalar_function returns what kalam_register_scalar was given.
-uintptr_t kalam_scalar_function(void *info);
-// kalam_scalar_site returns what kalamScalarInit made for this place of the statement and this thread.
-uintptr_t kalam_scalar_site(void *info);
 
 // kalam_schema_from_arrow converts a schema; on failure it returns a message to free.
 char *kalam_schema_from_arrow(void *conn, struct ArrowSchema *schema, void **out);

@@ -7,12 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 )
 
 const (
@@ -35,7 +32,7 @@ type conn struct {
 
 // run is one execution.
 type run struct {
-	function.Running
+	Ctx    context.Context
 	tables []Table
 	*turns
 
@@ -61,7 +58,7 @@ func (r *run) failure() error {
 
 // start prepares and executes a statement; on failure everything but the connection is released.
 func (c *conn) start(ctx context.Context, cancel context.CancelFunc, s Statement) (*Rows, error) {
-	c.run = &run{Running: function.Running{Ctx: ctx}, tables: s.Tables, turns: c.in.turnsOf(s)}
+	c.run = &run{Ctx: ctx, tables: s.Tables, turns: c.in.turnsOf(s)}
 	rows := &Rows{conn: c, run: c.run, cancel: cancel, interrupted: c.watch(ctx)}
 	err := c.execute(s, rows)
 	if err != nil {
@@ -86,11 +83,6 @@ func (c *conn) execute(s Statement, rows *Rows) error {
 	c.run.compute(func() { state = duckdb.ExecutePreparedStreaming(p.stmt, &rows.result) })
 	if state == duckdb.StateError {
 		return classify(duckdb.ResultError(&rows.result))
-	}
-	if p.unresolved {
-		if rows.schema, err = resolve(&rows.result); err != nil {
-			return err
-		}
 	}
 	rows.options = duckdb.ResultGetArrowOptions(&rows.result)
 	return nil
@@ -136,14 +128,9 @@ func (c *conn) prepare(s Statement) (*prepared, error) {
 			return p, nil
 		}
 	}
-	c.run.Planning.Store(true)
 	p, err := prepare(c.h, s.SQL)
-	c.run.Planning.Store(false)
 	if err != nil {
 		return nil, err
-	}
-	if c.run.Large() {
-		key = "" // its constants would stay in memory
 	}
 	p.key = key
 	if key == "" {
@@ -166,9 +153,6 @@ func (c *conn) forget(p *prepared) {
 
 // cacheKey names the statement and the columns of its tables; empty when it must not be kept.
 func cacheKey(s Statement) string {
-	if s.Once {
-		return ""
-	}
 	var b strings.Builder
 	b.WriteString(s.SQL)
 	for i := range s.Tables {
@@ -222,37 +206,4 @@ func bindValue(stmt duckdb.PreparedStatement, i duckdb.IdxT, d datum.Datum) duck
 		return duckdb.BindBlob(stmt, i, []byte(d.AsText()))
 	}
 	return duckdb.StateError
-}
-
-// Describe returns the schema of a statement's result without running it.
-func (e *Engine) Describe(ctx context.Context, s Statement) (*arrow.Schema, error) {
-	ctx, cancel := context.WithTimeout(ctx, e.cfg.StatementTimeout)
-	defer cancel()
-	c, err := e.connection(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c.run = &run{Running: function.Running{Ctx: ctx}, tables: s.Tables}
-	stop := c.watch(ctx)
-	p, err := c.prepare(s)
-	var schema *arrow.Schema
-	var unresolved bool
-	if err == nil {
-		schema, unresolved = p.schema, p.unresolved
-		if p.key == "" {
-			p.destroy()
-		}
-	}
-	stop()
-	c.run = nil
-	e.finished(c, err)
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return nil, function.Ended(ctx, "the statement was stopped")
-	case err != nil:
-		return nil, err
-	case unresolved:
-		return nil, dberr.New(dberr.Unsupported, "the type of a result column depends on a parameter; give the parameter a type, as in CAST($1 AS TEXT)")
-	}
-	return schema, nil
 }

@@ -4,8 +4,7 @@
 //
 // Tables come in through one table function, kalam_scan(i), written on DuckDB's C API (bridge.c,
 // scan.go): it learns from DuckDB which columns a statement needs, opens the reader for just those,
-// and lets DuckDB's vectors refer to the batches' memory. Nothing is copied cell by cell. DuckDB calls
-// the functions of package function back through callback.go.
+// and lets DuckDB's vectors refer to the batches' memory. Nothing is copied cell by cell.
 //
 // The Go bindings hide their Arrow functions behind a build tag; bridge.c declares the few it needs
 // itself, so this package builds without tags.
@@ -48,10 +47,6 @@ type Config struct {
 	// StatementTimeout ends a statement that runs longer. Zero means 30 s; a statement's own context
 	// may end it sooner.
 	StatementTimeout time.Duration
-	// SnowflakeID makes the values of SNOWFLAKE_ID(); without it the function is refused.
-	SnowflakeID func() int64
-	// Now is the clock of UUID_V7() and ULID(); nil means time.Now.
-	Now func() time.Time
 	// Long has the turns of statements that take long; nil means turns of its own.
 	Long *longwork.Queue
 	// Logger reports when DuckDB had to be replaced; nil means slog.Default.
@@ -75,9 +70,6 @@ func (c Config) withDefaults() Config {
 	if c.Long == nil {
 		c.Long = longwork.New()
 	}
-	if c.Now == nil {
-		c.Now = time.Now
-	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
@@ -86,8 +78,6 @@ func (c Config) withDefaults() Config {
 
 // Statement is one SELECT in DuckDB's dialect.
 type Statement struct {
-	// Once: it is prepared each time, as constants in it have other values for another caller.
-	Once bool
 	// SQL may hold $1, $2, … and reads Tables[i] as kalam_scan(i).
 	SQL    string
 	Params []datum.Datum

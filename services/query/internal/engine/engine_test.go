@@ -66,7 +66,11 @@ func drain(t testing.TB, rows *Rows) ([]string, error) {
 func line(b arrow.RecordBatch, row int) string {
 	var s []string
 	for i := range int(b.NumCols()) {
-		s = append(s, strings.Clone(b.Column(i).ValueStr(row)))
+		text := strings.Clone(b.Column(i).ValueStr(row))
+		if b.Column(i).DataType().ID() == arrow.TIMESTAMP { // a DATETIME comes back without its zone
+			text = strings.TrimSuffix(text, "Z")
+		}
+		s = append(s, text)
 	}
 	return strings.Join(s, "|")
 }
@@ -175,32 +179,13 @@ func TestEveryTypeComesBackAsItWasGiven(t *testing.T) {
 		}
 	}
 	for i, f := range rows.Schema().Fields() {
-		if v, _ := f.Metadata.GetValue(typeKey); v != m.columns[i].Type.WireJSON() {
-			t.Errorf("column %s came back as %s, not %s", f.Name, v, m.columns[i].Type.WireJSON())
+		if want := inputField(m.columns[i].Type).Type; !sameLayout(f.Type, want) {
+			t.Errorf("column %s came back as %s, not %s", f.Name, f.Type, want)
 		}
 	}
 	rows.Release()
 	if m.open != 0 {
 		t.Errorf("%d readers were left open", m.open)
-	}
-}
-
-// Types keep their names through subqueries, set operations and joins, although DuckDB stores several
-// of them alike.
-func TestTypesSurviveExpressions(t *testing.T) {
-	e := newEngine(t, Config{})
-	m := everyType(t, memory.DefaultAllocator)
-	rows, err := e.Query(t.Context(), Statement{Tables: []Table{m.table(), m.table()},
-		SQL: `SELECT a.ck, max(b.cm), a.cr FROM (SELECT * FROM kalam_scan(0) UNION ALL SELECT * FROM kalam_scan(0)) a
-		JOIN kalam_scan(1) b ON a.cc = b.cc GROUP BY 1, 3`})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer rows.Release()
-	for i, want := range []string{`"Json"`, `"DateTime"`, `"File"`} {
-		if v, _ := rows.Schema().Field(i).Metadata.GetValue(typeKey); v != want {
-			t.Errorf("column %d is %s, not %s", i, v, want)
-		}
 	}
 }
 
@@ -213,7 +198,7 @@ func TestOnlyNeededColumnsAreRead(t *testing.T) {
 	}{
 		{"SELECT ci FROM kalam_scan(0) WHERE cc > 0", []int{2, 8}},
 		{"SELECT count(*) FROM kalam_scan(0)", []int{0}}, // DuckDB takes the first when it needs none
-		{"SELECT sum(cd) FROM kalam_scan(0)", []int{3}},
+		{"SELECT sum(cd)::BIGINT FROM kalam_scan(0)", []int{3}},
 	} {
 		m.asked = nil
 		if _, err := collect(t, e, Statement{SQL: c.sql, Tables: []Table{m.table()}}); err != nil {
@@ -234,38 +219,9 @@ func TestOnlyNeededColumnsAreRead(t *testing.T) {
 	}
 }
 
-func TestResultsOfForeignTypes(t *testing.T) {
-	e := newEngine(t, Config{})
-	for _, c := range []struct{ sql, typ, want string }{
-		{"SELECT sum(i) FROM range(5) t(i)", `"BigInt"`, "10"},
-		{"SELECT [1,2]", `"Json"`, "[1,2]"},
-		{"SELECT {'a': 1}", `"Json"`, `{"a":1}`},
-		{"SELECT INTERVAL '1 day'", `"Text"`, "1 day"},
-		{"SELECT 5::TINYINT", `"SmallInt"`, "5"},
-		{"SELECT NULL", `"Int"`, "(null)"},
-		{"SELECT TIMESTAMPTZ '2020-01-02 03:04:05+02'", `"Timestamp"`, "2020-01-02T01:04:05"},
-		{"SELECT json_extract('{\"a\":{\"b\":2}}', '$.\"a\"')", `"Json"`, `{"b":2}`},
-		{"SELECT 'x', sum(1), 'y'", `"Text"`, "x|1|y"},
-	} {
-		rows, err := e.Query(t.Context(), Statement{SQL: c.sql})
-		if err != nil {
-			t.Errorf("%s: %v", c.sql, err)
-			continue
-		}
-		got, err := drain(t, rows)
-		if err != nil || len(got) != 1 || got[0] != c.want {
-			t.Errorf("%s: got %q, %v; want %q", c.sql, got, err, c.want)
-		}
-		if v, _ := rows.Schema().Field(0).Metadata.GetValue(typeKey); v != c.typ {
-			t.Errorf("%s: is %s, not %s", c.sql, v, c.typ)
-		}
-		rows.Release()
-	}
-}
-
 func TestParameters(t *testing.T) {
 	e := newEngine(t, Config{})
-	got, err := collect(t, e, Statement{SQL: "SELECT CAST($1 AS BIGINT) + 1, $2, $3, $4, $5 || 'z'",
+	got, err := collect(t, e, Statement{SQL: "SELECT CAST($1 AS BIGINT) + 1, $2::INT, $3::BOOLEAN, $4::DOUBLE, $5::TEXT || 'z'",
 		Params: []datum.Datum{datum.Int(41), datum.Null, datum.Bool(true), datum.Float(1.5), datum.Text("it's\x00")}})
 	if err != nil || len(got) != 1 || got[0] != "42|(null)|true|1.5|it's\x00z" {
 		t.Errorf("got %q, %v", got, err)
@@ -279,17 +235,15 @@ func TestParameters(t *testing.T) {
 func TestErrorsHaveCodes(t *testing.T) {
 	e := newEngine(t, Config{})
 	for sql, want := range map[string]dberr.Code{
-		"SELECT 1 +":                     dberr.InvalidSQL,
-		"SELECT nope":                    dberr.InvalidSQL,
-		"SELECT lower()":                 dberr.InvalidSQL,
-		"SELECT * FROM nope":             dberr.InvalidSQL,
-		"CREATE TABLE x (a INT)":         dberr.InvalidSQL,
-		"SELECT 9223372036854775807 + 1": dberr.ValueOutOfRange,
-		"SELECT sum(9223372036854775807) FROM range(3)":       dberr.ValueOutOfRange,
-		"SELECT CAST('x' AS INT)":                             dberr.ValueOutOfRange,
-		"SELECT 1 / kalam_nonzero(i::INT) FROM range(3) t(i)": dberr.ValueOutOfRange,
-		"SELECT CAST('kalamdb:Internal:1:x' AS INT)":          dberr.ValueOutOfRange,
-		"SELECT kalam_repeat('x', 1000000000)":                dberr.LimitExceeded,
+		"SELECT 1 +":                            dberr.InvalidSQL,
+		"SELECT nope":                           dberr.InvalidSQL,
+		"SELECT lower()":                        dberr.InvalidSQL,
+		"SELECT * FROM nope":                    dberr.InvalidSQL,
+		"CREATE TABLE x (a INT)":                dberr.InvalidSQL,
+		"SELECT 9223372036854775807 + 1":        dberr.ValueOutOfRange,
+		"SELECT [1]":                            dberr.Unsupported,
+		"SELECT CAST('x' AS INT)":               dberr.ValueOutOfRange,
+		"SELECT error('division by zero')::INT": dberr.ValueOutOfRange,
 	} {
 		if _, err := collect(t, e, Statement{SQL: sql}); dberr.CodeOf(err) != want {
 			t.Errorf("%s: %v (%s), want %s", sql, err, dberr.CodeOf(err), want)
@@ -301,7 +255,7 @@ func TestAReadersErrorIsTheStatementsError(t *testing.T) {
 	e := newEngine(t, Config{})
 	m := everyType(t, memory.DefaultAllocator)
 	m.err = dberr.New(dberr.SchemaChanged, "bound to an older schema")
-	_, err := collect(t, e, Statement{SQL: "SELECT sum(cc) FROM kalam_scan(0)", Tables: []Table{m.table()}})
+	_, err := collect(t, e, Statement{SQL: "SELECT sum(cc)::BIGINT FROM kalam_scan(0)", Tables: []Table{m.table()}})
 	if !dberr.Is(err, dberr.SchemaChanged) {
 		t.Errorf("got %v", err)
 	}
@@ -312,13 +266,13 @@ func TestAReadersErrorIsTheStatementsError(t *testing.T) {
 
 // TestAPanicEndsOnlyItsStatement: callbacks run on DuckDB's threads, where nothing else recovers one.
 func TestAPanicEndsOnlyItsStatement(t *testing.T) {
-	e := newEngine(t, Config{SnowflakeID: func() int64 { panic("no id") }, Logger: slog.New(slog.DiscardHandler)})
+	e := newEngine(t, Config{Logger: slog.New(slog.DiscardHandler)})
 	fails := func(context.Context, []int) (Reader, error) { panic("cannot be opened") }
 	reads := func(context.Context, []int) (Reader, error) { return panicking{}, nil }
 	for _, c := range []struct {
 		sql  string
 		open func(context.Context, []int) (Reader, error)
-	}{{"SELECT kalam_snowflake_id()", nil}, {"SELECT sum(a) FROM kalam_scan(0)", fails}, {"SELECT sum(a) FROM kalam_scan(0)", reads}} {
+	}{{"SELECT sum(a)::BIGINT FROM kalam_scan(0)", fails}, {"SELECT sum(a)::BIGINT FROM kalam_scan(0)", reads}} {
 		table := Table{Columns: []Column{{Name: "a", Type: catalog.Type{Kind: catalog.BigInt}}}, Open: c.open}
 		if _, err := collect(t, e, Statement{SQL: c.sql, Tables: []Table{table}}); !dberr.Is(err, dberr.Internal) {
 			t.Errorf("%s: got %v", c.sql, err)

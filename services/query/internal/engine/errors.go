@@ -1,9 +1,9 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -45,12 +45,8 @@ func classify(msg string) error {
 		e.Kind = m[1]
 		e.Message = msg[len(m[0]):]
 	}
-	// What follows in later lines is an excerpt of the rewritten statement and guesses at other names.
+	// What follows in later lines is an excerpt of the generated statement and guesses at other names.
 	e.Message, _, _ = strings.Cut(e.Message, "\n")
-	if code, text, ok := ours(e); ok {
-		e.Message = text
-		return dberr.New(code, "%w", e)
-	}
 	if err := raised(e); err != nil {
 		return err
 	}
@@ -86,30 +82,13 @@ func isFatal(err error) bool {
 	return errors.As(err, &e) && (fatalKinds[e.Kind] || strings.Contains(e.Message, "database has been invalidated"))
 }
 
-// Errors of our scalar functions travel through DuckDB as text.
-const ourMark = "kalamdb:"
-
-func markError(code dberr.Code, text string) string {
-	return ourMark + string(code) + ":" + strconv.Itoa(len(text)) + ":" + text
-}
-
-// ours finds a marked error in DuckDB's text. The mark stands at its start: further in it could come
-// from a value that the text quotes.
-func ours(e *Error) (dberr.Code, string, bool) {
-	rest, ok := strings.CutPrefix(e.Message, ourMark)
-	if !ok || e.Kind != "Invalid Input" {
-		return "", "", false
+// ended is the error of a statement whose context has ended.
+func ended(ctx context.Context, doing string, args ...any) error {
+	code := dberr.Canceled
+	if errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		code = dberr.Timeout
 	}
-	code, rest, ok := strings.Cut(rest, ":")
-	if !ok {
-		return "", "", false
-	}
-	length, text, ok := strings.Cut(rest, ":")
-	n, err := strconv.Atoi(length)
-	if !ok || err != nil || n < 0 || n > len(text) {
-		return "", "", false
-	}
-	return dberr.Code(code), text[:n], true
+	return dberr.New(code, doing+": %w", append(args, ctx.Err())...)
 }
 
 // columnKinds are the column types behind the engine's names in its errors.

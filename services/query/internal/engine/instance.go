@@ -18,8 +18,10 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 )
+
+// scanFunction is the table function that reads the tables of a statement.
+const scanFunction = "kalam_scan"
 
 // errRetired sends a waiter to the instance that followed.
 var errRetired = errors.New("instance is retired")
@@ -33,7 +35,6 @@ type instance struct {
 	quick   *quick
 	log     *slog.Logger
 	handle  cgo.Handle    // this instance, for callbacks
-	called  []cgo.Handle  // the functions that DuckDB calls back
 	slots   chan struct{} // one token per connection in use
 
 	mu      sync.Mutex // guards what follows
@@ -56,37 +57,24 @@ func openInstance(cfg Config) (*instance, error) {
 	in := &instance{db: db, threads: cfg.Threads, long: cfg.Long, quick: quick, log: cfg.Logger, slots: make(chan struct{}, cfg.Connections),
 		byID: map[uint64]*conn{}, closed: make(chan struct{})}
 	in.handle = cgo.NewHandle(in)
-	if err := in.setUp(cfg); err != nil {
+	if err := in.setUp(); err != nil {
 		in.retire()
 		return nil, err
 	}
 	return in, nil
 }
 
-// setUp registers our functions and locks the configuration.
-func (in *instance) setUp(cfg Config) error {
+// setUp registers the scan and locks the configuration.
+func (in *instance) setUp() error {
 	var c duckdb.Connection
 	if duckdb.Connect(in.db, &c) == duckdb.StateError {
 		return dberr.New(dberr.Internal, "connect to the engine")
 	}
 	defer duckdb.Disconnect(&c)
-	name := C.CString(function.Scan)
+	name := C.CString(scanFunction)
 	defer C.free(unsafe.Pointer(name))
 	if !C.kalam_register_scan(c.Ptr, name, C.uintptr_t(in.handle)) {
-		return dberr.New(dberr.Internal, "register %s", function.Scan)
-	}
-	alias := C.CString(function.AliasDateTime)
-	defer C.free(unsafe.Pointer(alias))
-	if !C.kalam_register_alias(c.Ptr, C.int(duckdb.TypeTimestamp), alias) {
-		return dberr.New(dberr.Internal, "register %s", function.AliasDateTime)
-	}
-	if err := in.register(c, cfg); err != nil {
-		return err
-	}
-	for _, sql := range function.Macros {
-		if err := exec(c, sql); err != nil {
-			return dberr.New(dberr.Internal, "open the engine: %s: %w", sql, err)
-		}
+		return dberr.New(dberr.Internal, "register %s", scanFunction)
 	}
 	return lock(c)
 }
@@ -103,7 +91,7 @@ func (in *instance) acquire(ctx context.Context) (*conn, error) {
 	select {
 	case in.slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, function.Ended(ctx, "waiting for one of the engine's %d connections", cap(in.slots))
+		return nil, ended(ctx, "waiting for one of the engine's %d connections", cap(in.slots))
 	}
 	c, err := in.take()
 	if err != nil {
@@ -170,9 +158,6 @@ func (in *instance) free() {
 		c.close()
 	}
 	duckdb.Close(&in.db)
-	for _, h := range in.called {
-		h.Delete()
-	}
 	in.handle.Delete()
 	close(in.closed)
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,13 +17,11 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 )
 
 // endless are statements that would run for hours.
 var endless = map[string]string{
 	"cross join":    "SELECT count(*) FROM range(10000000) a, range(10000000) b WHERE a.range + b.range = -1",
-	"like":          "SELECT count(*) FROM range(1000000) t(i) WHERE kalam_like(kalam_repeat('a', 200000) || i, '%a%' || kalam_repeat('a_', 400) || 'b', '')",
 	"recursive CTE": "WITH RECURSIVE t(i) AS (SELECT 1 UNION ALL SELECT i % 7 FROM t) SELECT count(*) FROM t",
 	"series":        "SELECT count(*) FROM generate_series(1, 9000000000000)",
 }
@@ -69,7 +66,7 @@ func TestAnEndlessTableIsStopped(t *testing.T) {
 	e := newEngine(t, Config{StatementTimeout: 20 * time.Millisecond})
 	m := everyType(t, memory.DefaultAllocator)
 	m.endless = true
-	_, err := collect(t, e, Statement{SQL: "SELECT sum(cc) FROM kalam_scan(0)", Tables: []Table{m.table()}})
+	_, err := collect(t, e, Statement{SQL: "SELECT sum(cc)::BIGINT FROM kalam_scan(0)", Tables: []Table{m.table()}})
 	if !dberr.Is(err, dberr.Timeout) || m.open != 0 {
 		t.Errorf("got %v, %d readers open", err, m.open)
 	}
@@ -132,9 +129,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	for name, sql := range map[string]string{
 		"sort":        "SELECT i::VARCHAR || repeat('x', 100) s FROM range(10000000) t(i) ORDER BY s DESC",
 		"aggregation": "SELECT count(*) FROM (SELECT i::VARCHAR || 'abcdefghijklmnop' s FROM range(100000000) t(i) GROUP BY 1)",
-		"string_agg":  "SELECT length(string_agg(kalam_repeat('x', 30000), '')) FROM range(100000)",
-		"array_agg":   "SELECT array_agg(kalam_repeat('x', 30000) || i) FROM range(100000) t(i)",
-		"json_agg":    "SELECT json_group_array(kalam_repeat('x', 30000) || i) FROM range(100000) t(i)",
+		"string_agg":  "SELECT length(string_agg(repeat('x', 30000), '')) FROM range(100000)",
 		"doubling":    "WITH RECURSIVE t(s) AS (SELECT 'x' UNION ALL SELECT s || s FROM t) SELECT max(length(s)) FROM t",
 	} {
 		if _, err := collect(t, e, Statement{SQL: sql}); !dberr.Is(err, dberr.LimitExceeded) {
@@ -168,34 +163,10 @@ func TestMoreStatementsThanConnectionsWait(t *testing.T) {
 	b.Release()
 }
 
-// Everything the functions of one statement make counts together, also what the plan keeps as constants.
-func TestTextOfAllFunctionsOfAStatementCountsTogether(t *testing.T) {
-	e := newEngine(t, Config{})
-	var columns, computed []string
-	for i := range 10 {
-		columns = append(columns, fmt.Sprintf("kalam_repeat('x', %d)", 10_000_000+i))
-		computed = append(computed, fmt.Sprintf("kalam_repeat('x', %d + i)", 10_000_000+i))
-	}
-	for _, sql := range []string{
-		"SELECT " + strings.Join(columns, ", "),
-		"SELECT " + strings.Join(computed, ", ") + " FROM range(1) t(i)",
-		"SELECT " + strings.Join(columns, ", ") + " FROM range(5) t(i)",
-	} {
-		if _, err := collect(t, e, Statement{SQL: sql}); !dberr.Is(err, dberr.LimitExceeded) {
-			t.Errorf("%.60s: %v", sql, err)
-		}
-	}
-	// What is gone does not count: 400 MB in all, a megabyte at a time.
-	got, err := collect(t, e, Statement{SQL: "SELECT sum(length(kalam_concat(kalam_repeat('x', 400), i::VARCHAR))) FROM range(1000000) t(i)"})
-	if err != nil || got[0] != "405888890" {
-		t.Errorf("got %q, %v", got, err)
-	}
-}
-
 // One long text may stand in a result many times. DuckDB keeps it once, the batches do not.
 func TestBatchesOfTheResultAreBounded(t *testing.T) {
 	e := newEngine(t, Config{})
-	rows, err := e.Query(t.Context(), Statement{SQL: "SELECT kalam_repeat('x', 1000000) || 'y' s, i, [1.5, i]::FLOAT[2] l, CASE WHEN i % 2 = 0 THEN i::VARCHAR END n FROM range(200) t(i)"})
+	rows, err := e.Query(t.Context(), Statement{SQL: "SELECT repeat('x', 1000000) || 'y' s, i, [1.5, i]::FLOAT[2] l, CASE WHEN i % 2 = 0 THEN i::VARCHAR END n FROM range(200) t(i)"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,11 +204,11 @@ func TestBatchesOfTheResultAreBounded(t *testing.T) {
 
 // Chunks of a result that wait to be read hold text that DuckDB does not count.
 func TestFewChunksOfAResultAreComputedAhead(t *testing.T) {
-	e := newEngine(t, Config{Threads: 1, SnowflakeID: func() func() int64 {
-		var n atomic.Int64
-		return func() int64 { return n.Add(1) }
-	}()})
-	rows, err := e.Query(t.Context(), Statement{SQL: "SELECT i FROM range(1000000) t(i) WHERE kalam_snowflake_id() > 0"})
+	e := newEngine(t, Config{Threads: 1})
+	m := numbers(t, memory.DefaultAllocator, 100*vectorRows, vectorRows)
+	reader := &memoryReader{m: m, columns: []int{0}}
+	table := Table{Columns: m.columns[:1], Open: func(context.Context, []int) (Reader, error) { return reader, nil }}
+	rows, err := e.Query(t.Context(), Statement{SQL: "SELECT * FROM kalam_scan(0)", Tables: []Table{table}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +218,7 @@ func TestFewChunksOfAResultAreComputedAhead(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Release()
-	if n := e.cfg.SnowflakeID(); n > 16*vectorRows {
+	if n := reader.next * vectorRows; n > 16*vectorRows {
 		t.Errorf("%d rows were computed before the second chunk was asked for", n)
 	}
 }
@@ -258,24 +229,9 @@ func TestARowThatIsTooLongIsRefused(t *testing.T) {
 	for i := range 10 {
 		columns = append(columns, fmt.Sprintf("s AS c%d", i))
 	}
-	sql := "SELECT " + strings.Join(columns, ", ") + " FROM (SELECT kalam_repeat('x', 10000000 + i) s FROM range(1) t(i))"
+	sql := "SELECT " + strings.Join(columns, ", ") + " FROM (SELECT repeat('x', 10000000 + i) s FROM range(1) t(i))"
 	if _, err := collect(t, e, Statement{SQL: sql}); !dberr.Is(err, dberr.LimitExceeded) {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestAPreparedStatementWithLongConstantsIsNotKept(t *testing.T) {
-	e := newEngine(t, Config{Connections: 1})
-	for _, c := range []struct {
-		sql  string
-		kept int
-	}{{"SELECT length(kalam_repeat('x', 10))", 1}, {"SELECT i, kalam_repeat('x', 1000000) FROM range(1) t(i)", 1}} {
-		if _, err := collect(t, e, Statement{SQL: c.sql}); err != nil {
-			t.Fatal(err)
-		}
-		if got := len(e.current.idle[0].prepared); got != c.kept {
-			t.Errorf("%s: %d statements are kept, not %d", c.sql, got, c.kept)
-		}
 	}
 }
 
@@ -338,28 +294,6 @@ func TestNothingReachesOutOfTheEngine(t *testing.T) {
 	}
 }
 
-func TestFreshIdsForEachRow(t *testing.T) {
-	var n int64
-	e := newEngine(t, Config{SnowflakeID: func() int64 { n++; return n }})
-	for _, f := range []string{function.SnowflakeID, function.UUIDv7, function.ULID} {
-		got, err := collect(t, e, Statement{SQL: "SELECT " + f + "() FROM range(5000)"})
-		if err != nil || len(got) != 5000 {
-			t.Fatalf("%s: %d rows, %v", f, len(got), err)
-		}
-		seen := map[string]bool{}
-		for _, v := range got {
-			seen[v] = true
-		}
-		if len(seen) != 5000 {
-			t.Errorf("%s: %d different values in 5000", f, len(seen))
-		}
-	}
-	e = newEngine(t, Config{})
-	if _, err := collect(t, e, Statement{SQL: "SELECT kalam_snowflake_id()"}); !dberr.Is(err, dberr.Unsupported) {
-		t.Errorf("without a generator: %v", err)
-	}
-}
-
 // The order of the rows a reader hands over survives filters, projections and limits.
 func TestAnOrderedTableKeepsItsOrder(t *testing.T) {
 	e := newEngine(t, Config{Threads: 4})
@@ -395,7 +329,7 @@ func TestManyStatementsAtOnce(t *testing.T) {
 			table := m.table()
 			table.Ordered, table.Signature = false, "numbers"
 			for range 20 {
-				got, err := collect(t, e, Statement{SQL: "SELECT g, count(*), sum(i) FROM kalam_scan(0) GROUP BY g ORDER BY g LIMIT 2", Tables: []Table{table}})
+				got, err := collect(t, e, Statement{SQL: "SELECT g, count(*), sum(i)::BIGINT FROM kalam_scan(0) GROUP BY g ORDER BY g LIMIT 2", Tables: []Table{table}})
 				if err != nil || strings.Join(got, ";") != "0|1000|4995000;1|1000|4996000" {
 					t.Errorf("worker %d: %q, %v", w, got, err)
 					return
@@ -438,7 +372,7 @@ func BenchmarkGroupByOfAMillionRows(b *testing.B) {
 	for b.Loop() {
 		table := m.table()
 		table.Ordered = false
-		if _, err := collect(b, e, Statement{SQL: "SELECT g, count(*), sum(i) FROM kalam_scan(0) GROUP BY g", Tables: []Table{table}}); err != nil {
+		if _, err := collect(b, e, Statement{SQL: "SELECT g, count(*), sum(i)::BIGINT FROM kalam_scan(0) GROUP BY g", Tables: []Table{table}}); err != nil {
 			b.Fatal(err)
 		}
 	}

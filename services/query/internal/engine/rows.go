@@ -18,7 +18,6 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/function"
 )
 
 // Rows is the result of a statement, computed as it is read. It is not safe for concurrent use.
@@ -58,7 +57,7 @@ func (r *Rows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 
 func (r *Rows) fetch(ctx context.Context) (arrow.RecordBatch, error) {
 	if ctx.Err() != nil {
-		return nil, function.Ended(ctx, "the statement was stopped")
+		return nil, ended(ctx, "the statement was stopped")
 	}
 	if err := r.run.Ctx.Err(); err != nil {
 		return nil, err
@@ -161,7 +160,7 @@ func (r *Rows) explain(err error) error {
 		return cause
 	}
 	if r.run.Ctx.Err() != nil {
-		return function.Ended(r.run.Ctx, "the statement was stopped")
+		return ended(r.run.Ctx, "the statement was stopped")
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func TestGoStartsNoThreadsWithDuckDBsPriority(t *testing.T) {
 	defer close(r.release)
 	table := Table{Columns: []Column{{Name: "a", Type: catalog.Type{Kind: catalog.BigInt}}},
 		Open: func(context.Context, []int) (Reader, error) { return r, nil }}
-	if _, err := collect(t, e, Statement{SQL: "SELECT sum(a) FROM kalam_scan(0)", Tables: []Table{table}}); err != nil {
+	if _, err := collect(t, e, Statement{SQL: "SELECT sum(a)::BIGINT FROM kalam_scan(0)", Tables: []Table{table}}); err != nil {
 		t.Fatal(err)
 	}
 }

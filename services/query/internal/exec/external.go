@@ -120,11 +120,7 @@ func (c *externalCursor) Next(frame []datum.Datum) (bool, error) {
 func (x *localExecution) engineTable(scan *analytic.Scan, request *tableScan) engine.Table {
 	t := engine.Table{Countable: true, Signature: fmt.Sprintf("%d.%d", request.Table.ID, request.Table.SchemaVersion)}
 	for _, c := range scan.Columns {
-		column := engine.Column{Name: analytic.ColumnName(c), Type: c.Type}
-		if c.Type.Kind == catalog.JSON || c.Type.Kind == catalog.File { // these only pass through
-			column.Type = catalog.Type{Kind: catalog.Text}
-		}
-		t.Columns = append(t.Columns, column)
+		t.Columns = append(t.Columns, engine.Column{Name: analytic.ColumnName(c), Type: c.Type})
 	}
 	runner, state, env, reads := x.runner, x.state, x.env, x.reads
 	t.Open = func(ctx context.Context, columns []int) (engine.Reader, error) {

@@ -278,8 +278,7 @@ func start(t testing.TB, alloc memory.Allocator, tables ...*catalog.Table) *fixt
 		t.Fatal(err)
 	}
 	view := route.View()
-	var next int64
-	eng, err := engine.New(engine.Config{SnowflakeID: func() int64 { next++; return next }})
+	eng, err := engine.New(engine.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

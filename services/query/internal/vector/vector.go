@@ -24,12 +24,6 @@ func Values[T any](v duckdb.Vector, rows int) []T {
 	return unsafe.Slice((*T)(duckdb.VectorGetData(v)), rows)
 }
 
-// SetNull makes the value of a row NULL.
-func SetNull(v duckdb.Vector, row int) {
-	duckdb.VectorEnsureValidityWritable(v)
-	duckdb.ValiditySetRowInvalid(duckdb.VectorGetValidity(v), duckdb.IdxT(row))
-}
-
 // String is DuckDB's string: up to 12 bytes inline, else four of them and a pointer.
 type String struct {
 	Length uint32
@@ -44,10 +38,4 @@ func (c *String) Get() string {
 		return unsafe.String(&c.inline[0], int(c.Length))
 	}
 	return unsafe.String(*(**byte)(unsafe.Pointer(&c.inline[4])), int(c.Length))
-}
-
-// Interval is how DuckDB keeps one.
-type Interval struct {
-	Months, Days int32
-	Micros       int64
 }
