@@ -212,9 +212,6 @@ func (c Config) withDefaults() (Config, error) {
 	c.PruneInterval, c.AuditRetention = cmp.Or(c.PruneInterval, config.Duration(defaultPruneInterval)), cmp.Or(c.AuditRetention, config.Duration(defaultAuditRetained))
 	c.StreamMemoryBytes, c.AuditRecordsMax = cmp.Or(c.StreamMemoryBytes, defaultStreamBytes), cmp.Or(c.AuditRecordsMax, defaultAuditRecords)
 	c.TopicVisibility = cmp.Or(c.TopicVisibility, config.Duration(defaultVisibility))
-	if err := c.limitStatements(); err != nil {
-		return c, err
-	}
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -230,7 +227,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Shards > shardmap.Slots {
 		return c, dberr.New(dberr.InvalidArgument, "shards = %d: at most %d are possible", c.Shards, shardmap.Slots)
 	}
-	if err := errors.Join(checkMemTable("memtable_bytes", c.MemTableBytes), checkMemTable("log_memtable_bytes", c.LogMemTableBytes)); err != nil {
+	if err := errors.Join(c.limitStatements(), checkMemTable("memtable_bytes", c.MemTableBytes), checkMemTable("log_memtable_bytes", c.LogMemTableBytes)); err != nil {
 		return c, err
 	}
 	c.userRetention = defaultUserRetention

@@ -219,7 +219,7 @@ func (c *Cursor) retry(err error) error {
 
 // waste counts a row that was read and cannot be returned now.
 func (c *Cursor) waste() error {
-	if c.wasted++; c.wasted == c.allowance {
+	if c.wasted++; c.allowance > 0 && c.wasted >= c.allowance {
 		return errAllowance
 	}
 	return nil

@@ -93,6 +93,9 @@ func (c *Cursor) checkWidth(entries int) error {
 	if entries < fewEntries || entries&(entries-1) != 0 {
 		return nil
 	}
+	if c.waiting != nil && c.turns < 2 { // counting costs more than the rival's first turn
+		return nil
+	}
 	p := c.partition
 	needed := entries*rowsPerEntry - p.segments.rows/coldPerHot
 	if p.hotRows < needed && !p.allCounted {

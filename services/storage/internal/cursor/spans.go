@@ -98,7 +98,11 @@ func (s *spans) addRange(c catalog.IndexColumn, r *predicate.Range) {
 	// NULL sorts before or after all values, so an open end is an exclusive bound at NULL.
 	first, last := c, c
 	first.NullsFirst, last.NullsFirst = true, false
-	start, end := s.keep(appendColumn(s.key, first, low.Value)), s.keep(appendColumn(s.key, last, top.Value))
+	at := len(s.key)
+	s.key = appendColumn(s.key, first, low.Value)
+	start := s.keep(s.key)
+	s.key = appendColumn(s.key[:at], last, top.Value)
+	end := s.keep(s.key)
 	if !low.Inclusive {
 		start = increment(start)
 	}

@@ -240,6 +240,7 @@ func (t *tableRows) loadCold(c *Cursor) (err error) {
 	if t.cold.ended = !t.cold.loaded; t.cold.ended {
 		t.endMerge()
 	}
+	c.wasted += t.tested / coldPerHot
 	if t.tested > 1 && t.unboundedLeft > 0 {
 		t.unboundedLeft = max(t.unboundedLeft-t.tested, 1)
 	}

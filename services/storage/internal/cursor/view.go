@@ -63,8 +63,7 @@ type View struct {
 	options Options
 	ctx     context.Context
 	// coldCtx is ctx with the limit ColdWithin. It is made when a segment is first read.
-	coldCtx context.Context
-	cancel  context.CancelFunc
+	coldCtx *waitLimit
 
 	// shards are those of the stored partitions, ascending. readers and roots have one element for each.
 	shards  []shardState
@@ -217,14 +216,14 @@ func (v *View) coldContext() context.Context {
 		return v.ctx
 	}
 	if v.coldCtx == nil {
-		v.coldCtx, v.cancel = context.WithTimeoutCause(v.ctx, v.options.ColdWithin, ErrLarge)
+		v.coldCtx = &waitLimit{Context: v.ctx, within: v.options.ColdWithin}
 	}
 	return v.coldCtx
 }
 
 // explain replaces an error that ColdWithin has caused.
 func (v *View) explain(err error) error {
-	if v.coldCtx != nil && errors.Is(context.Cause(v.coldCtx), ErrLarge) {
+	if v.coldCtx != nil && v.coldCtx.expired() {
 		return ErrLarge
 	}
 	return err
@@ -240,14 +239,14 @@ func (v *View) Close() (err error) {
 	for _, it := range v.lent {
 		err = errors.Join(err, it.Close())
 	}
-	if v.cancel != nil {
-		v.cancel()
+	if v.coldCtx != nil {
+		v.coldCtx.stop()
 	}
 	for i := range v.Partitions {
 		v.Partitions[i].streamed = nil
 	}
 	v.readers, v.roots, v.lent = emptied(v.readers), emptied(v.roots), emptied(v.lent)
-	v.ctx, v.coldCtx, v.cancel = nil, nil, nil
+	v.ctx, v.coldCtx = nil, nil
 	return failed(err)
 }
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/result"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -23,7 +23,7 @@ const (
 type compiled struct {
 	id     string
 	plan   *tree.Plan
-	layout *result.Layout
+	layout *rowsink.Layout
 	// unitBytes is the estimated size of the plan, and of each of its executions.
 	unitBytes int64
 

@@ -28,8 +28,8 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/result"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 )
 
@@ -184,7 +184,7 @@ func decode(req *storagev1.PlanRequest) (*compiled, error) {
 	return p, err
 }
 
-func layoutOf(plan *tree.Plan, names []string) (*result.Layout, error) {
+func layoutOf(plan *tree.Plan, names []string) (*rowsink.Layout, error) {
 	columns := make([]catalog.Column, len(plan.Output))
 	for i, e := range plan.Output {
 		name := ""
@@ -193,7 +193,7 @@ func layoutOf(plan *tree.Plan, names []string) (*result.Layout, error) {
 		}
 		columns[i] = e.Type.ResultColumn(name)
 	}
-	return result.NewLayout(columns, memory.DefaultAllocator)
+	return rowsink.NewLayout(columns, memory.DefaultAllocator)
 }
 
 // bind gives an execution the request's parameters and partitions.

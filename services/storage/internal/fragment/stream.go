@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/result"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -61,7 +61,7 @@ func (s *Server) StreamPlan(ctx context.Context, req *storagev1.PlanRequest, to 
 type stream struct {
 	*execution
 	env  builtin.Env
-	out  *result.Stream
+	out  *rowsink.Stream
 	work *longwork.Work
 
 	started bool

@@ -1,6 +1,6 @@
-// Package result writes the rows of scans and plans for the query role: as one response in the client's own format
+// Package rowsink writes the rows of scans and plans for the query role: as one response in the client's own format
 // (Short), or as Arrow batches over Flight (Stream).
-package result
+package rowsink
 
 import (
 	"github.com/apache/arrow-go/v18/arrow"
