@@ -13,7 +13,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
 // differentialRuns is how many statements a run of the test compares; KALAMDB_DIFFERENTIAL_RUNS asks
@@ -34,9 +33,8 @@ func seed() uint64 {
 	return 1
 }
 
-// TestStorageAndEngineAgree runs generated statements twice: as they are, where the conditions are
-// internal/predicate's and the order and the limit are the storage role's, and over a subquery, where
-// all of it is the engine's. The answers must be equal.
+// TestStorageAndEngineAgree runs generated statements twice: as they are, where conditions, order and limit go into the
+// scan request, and over a subquery that keeps them in the row executor. The results must be equal.
 func TestStorageAndEngineAgree(t *testing.T) {
 	messages := messagesTable()
 	f := start(t, memory.DefaultAllocator, messages)
@@ -50,8 +48,8 @@ func TestStorageAndEngineAgree(t *testing.T) {
 		direct := "SELECT " + list + " FROM messages WHERE " + rest
 		through := "SELECT " + list + " FROM (SELECT *, _seq, _updated FROM messages OFFSET 0) messages WHERE " + rest
 		env := f.env
-		p, err := f.bind(t.Context(), f.Catalog.State(), &env, parse(t, direct))
-		if err == nil && p.Kind == plan.FastScan {
+		p, err := f.prepare(t.Context(), f.Catalog.State(), &env, parse(t, direct))
+		if err == nil && f.columnar(t.Context(), p).plain != nil {
 			fast++
 		}
 		a, errA := f.query(t, direct)

@@ -126,7 +126,7 @@ func TestPlansAreKeptAndFollowTheCatalog(t *testing.T) {
 	env := f.env
 	plan := func(params ...datum.Datum) any {
 		env.Params = params
-		p, err := f.planner.Plan(f.Catalog.State(), &env, sel)
+		p, err := f.prepare(t.Context(), f.Catalog.State(), &env, sel)
 		if err != nil {
 			t.Fatal(err)
 		}
