@@ -267,7 +267,14 @@ func (c *Compiler) viaText(e *tree.Expr, arg Func) Func {
 		if err := call.Reserve(len(text)); err != nil {
 			return datum.Null, err
 		}
-		return e.Type.Parse(text)
+		d, err := e.Type.Parse(text)
+		switch op := e.Args[0].Unlabeled().Op; {
+		case err == nil || op == tree.Param:
+			return d, err
+		case op == tree.Const:
+			return d, ConversionError(err)
+		}
+		return d, CastError(err, e.Type)
 	})
 }
 

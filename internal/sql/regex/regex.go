@@ -3,7 +3,9 @@
 package regex
 
 import (
+	"errors"
 	"regexp"
+	"regexp/syntax"
 	"strings"
 	"unicode/utf8"
 
@@ -136,6 +138,9 @@ func compile(source string, longest bool) (*regexp.Regexp, error) {
 }
 
 func invalid(err error) error {
+	if e := (*syntax.Error)(nil); errors.As(err, &e) { // without the excerpt, which shows the translated pattern
+		return dberr.New(dberr.InvalidSQL, "invalid regular expression: %s", e.Code)
+	}
 	return dberr.New(dberr.InvalidSQL, "invalid regular expression: %w", err)
 }
 

@@ -40,9 +40,9 @@ func count(clause, state string, f eval.Func, absent int64) (int64, error) {
 	d, err := f()
 	switch {
 	case err != nil || d.IsNull():
-		return absent, err
+		return absent, eval.ConversionError(err)
 	case d.AsInt() < 0:
-		return 0, dberr.New(dberr.InvalidArgument, "%s must not be negative", clause).With(dberr.FieldState, state)
+		return 0, dberr.New(dberr.InvalidSQL, "%s must not be negative", clause).With(dberr.FieldState, state)
 	}
 	return d.AsInt(), nil
 }

@@ -62,7 +62,7 @@ func (s *subquery) scalar() error {
 	s.result = datum.Null
 	return drain(s.query, func() error {
 		if s.kept.rows > 0 {
-			return dberr.New(dberr.InvalidArgument, "more than one row returned by a subquery used as an expression").With(dberr.FieldState, "21000")
+			return dberr.New(dberr.InvalidSQL, "more than one row returned by a subquery used as an expression").With(dberr.FieldState, "21000")
 		}
 		d, err := s.args[0]()
 		if err != nil {

@@ -117,7 +117,7 @@ func valueOf(c *builtin.Call, part jsonb.Text, t types.Type) (datum.Datum, error
 	case kind == jsonb.Array && t.IsArray():
 		return arrayOf(c, part, *t.Elem)
 	}
-	d, err := scalarOf(part, t)
+	d, err := t.Parse(part.Unquoted()) // unlike a cast, it does not round a number
 	if err != nil {
 		return datum.Null, err
 	}

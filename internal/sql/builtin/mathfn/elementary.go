@@ -23,7 +23,7 @@ func init() {
 	random.Volatility = builtin.Volatile
 	builtin.Register(sqrt, random,
 		ofDoubles("pi", 0, func(*builtin.Call, []datum.Datum) (datum.Datum, error) { return datum.Float(math.Pi), nil }),
-		ofDoubles("cbrt", 1, total(math.Cbrt), "||/"),
+		ofDoubles("cbrt", 1, total(cbrt), "||/"),
 		ofDoubles("power", 2, power, "pow", "^"),
 		ofDoubles("exp", 1, bounded(exp)),
 		ofDoubles("ln", 1, logarithm(ln)),

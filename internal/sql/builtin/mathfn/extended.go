@@ -2,6 +2,8 @@ package mathfn
 
 import (
 	"math"
+	"math/big"
+	"sync"
 )
 
 // Go's math package is often wrong in the last digit: its Log10(1000) is below 3. PostgreSQL uses the C library, whose
@@ -91,17 +93,49 @@ func extendedLog(x float64) extended {
 // angleMax is the greatest angle that halfPi reduces accurately.
 const angleMax = 1e15
 
+// longBits is enough precision to reduce the greatest double.
+const longBits = 1280
+
+// longHalfPi comes from Machin's formula, π/4 = 4 atan(1/5) - atan(1/239).
+var longHalfPi = sync.OnceValue(func() *big.Float {
+	atanOfInverse := func(factor, x int64) *big.Int { // scaled by 2^longBits
+		sum, power := new(big.Int), new(big.Int).Lsh(big.NewInt(factor), longBits)
+		power.Quo(power, big.NewInt(x))
+		for n := int64(1); power.Sign() != 0; n += 2 {
+			sum.Add(sum, new(big.Int).Quo(power, big.NewInt(n)))
+			power.Quo(power, big.NewInt(-x*x))
+		}
+		return sum
+	}
+	scaled := new(big.Float).SetInt(new(big.Int).Sub(atanOfInverse(8, 5), atanOfInverse(2, 239)))
+	return scaled.SetMantExp(scaled, -longBits)
+})
+
+// reduced splits a finite angle into quarter turns, of which only the lowest two bits count, and a rest of at most π/4.
+func reduced(x float64) (quarters int64, rest extended) {
+	if math.Abs(x) < angleMax {
+		turns, rest := math.Round(x/(math.Pi/2)), exactly(x)
+		for _, part := range halfPi {
+			rest = rest.minus(exactly(turns).times(exactly(part)))
+		}
+		return int64(turns), rest
+	}
+	long := new(big.Float).Quo(big.NewFloat(x), longHalfPi())
+	turns, _ := new(big.Float).Add(long, big.NewFloat(math.Copysign(0.5, x))).Int(nil)
+	long.Mul(long.Sub(long, new(big.Float).SetInt(turns)), longHalfPi())
+	rest.hi, _ = long.Float64()
+	rest.lo, _ = long.Sub(long, big.NewFloat(rest.hi)).Float64()
+	return turns.And(turns, big.NewInt(3)).Int64(), rest
+}
+
 func extendedSinCos(x float64) (sin, cos extended) {
-	if x == 0 || !(math.Abs(x) < angleMax) {
+	if x == 0 || math.IsNaN(x) || math.IsInf(x, 0) {
 		return exactly(math.Sin(x)), exactly(math.Cos(x))
 	}
-	quarters, rest := math.Round(x/(math.Pi/2)), exactly(x)
-	for _, part := range halfPi {
-		rest = rest.minus(exactly(quarters).times(exactly(part)))
-	}
+	quarters, rest := reduced(x)
 	square := rest.times(rest).negated()
 	sin, cos = rest.times(taylor(square, 1, 2)), taylor(square, 0, 2)
-	for range int64(quarters) & 3 {
+	for range quarters & 3 {
 		sin, cos = cos, sin.negated()
 	}
 	return sin, cos
@@ -116,6 +150,17 @@ func extendedAtan2(y, x extended) float64 {
 	}
 	sin, cos := extendedSinCos(angle)
 	return angle + y.times(cos).minus(x.times(sin)).hi/x.times(cos).plus(y.times(sin)).hi
+}
+
+// cbrt refines math.Cbrt by one step of Newton's method.
+func cbrt(x float64) float64 {
+	root := math.Cbrt(x)
+	const tiny, huge = 1e-280, 1e280 // beyond these, the cube loses digits
+	if size := math.Abs(x); !(size > tiny && size < huge) {
+		return root
+	}
+	square := exactly(root).times(exactly(root))
+	return root - square.times(exactly(root)).minus(exactly(x)).hi/(3*square.hi)
 }
 
 // otherLeg is √(1 - x²).

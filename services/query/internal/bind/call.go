@@ -150,9 +150,11 @@ func (b *binder) sortKeys(s *scope, list []*pg.Node) ([]tree.SortKey, error) {
 	return keys, nil
 }
 
+const aggregateArguments = "the arguments of an aggregate function"
+
 // aggregateCall adds an aggregate to the innermost query whose columns it reads.
 func (b *binder) aggregateCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
-	leave := s.level.enter(cmp.Or(s.level.clause, "the arguments of an aggregate function"))
+	leave := s.level.enter(cmp.Or(s.level.clause, aggregateArguments))
 	fold, err := b.fold(s, f)
 	leave()
 	if err != nil {
@@ -166,10 +168,15 @@ func (b *binder) aggregateCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 			break
 		}
 	}
-	if owner.clause != "" {
-		return nil, b.errorAt(dberr.InvalidSQL, "42803", f.GetLocation(), "aggregate functions are not allowed in %s", owner.clause)
+	switch owner.clause {
+	case "":
+		return b.addFold(owner, &owner.aggregates, fold), nil
+	case "WHERE":
+		return nil, b.errorAt(dberr.InvalidSQL, "42803", f.GetLocation(), "aggregate functions are not allowed in WHERE: conditions on groups stand in HAVING")
+	case aggregateArguments:
+		return nil, b.errorAt(dberr.InvalidSQL, "42803", f.GetLocation(), "aggregate function calls cannot be nested")
 	}
-	return b.addFold(owner, &owner.aggregates, fold), nil
+	return nil, b.errorAt(dberr.InvalidSQL, "42803", f.GetLocation(), "aggregate functions are not allowed in %s", owner.clause)
 }
 
 // addFold returns the result of a call of an Aggregate or a Window. Equal calls are computed once.

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/eval"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
@@ -149,7 +150,7 @@ func (b *binder) fit(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 func (b *binder) cast(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 	out, err := b.convert(e, to, builtin.Explicit)
 	if out == nil && err == nil {
-		err = b.errorAt(dberr.InvalidSQL, "42846", -1, "cannot cast type %s to %s", e.Type, to)
+		err = b.errorAt(dberr.ValueOutOfRange, "42846", -1, "cannot cast type %s to %s", e.Type, to)
 	}
 	return out, err
 }
@@ -173,7 +174,7 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 		return nil, err
 	}
 	if e, err = b.writtenCast(e, to); err != nil {
-		return nil, b.within(err, c.GetArg())
+		return nil, b.within(eval.CastError(err, to), c.GetArg())
 	}
 	if to = e.Type; to.Padded || to.DateTime { // released versions show the padding and the name DATETIME for columns only
 		to.Modifier = types.Modifier{}
@@ -252,7 +253,7 @@ func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
 	}
 	t, other, ok := commonType(typesOf(exprs))
 	if !ok {
-		return b.errorAt(dberr.InvalidSQL, "42804", -1, "%s types %s and %s cannot be matched", construct, t, other)
+		return b.errorAt(dberr.InvalidSQL, "42804", -1, "%s types %s and %s cannot be matched: cast one of them", construct, t, other)
 	}
 	if t.Is(types.Unknown) {
 		t = types.Text
@@ -280,7 +281,7 @@ func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err 
 		return t, err
 	}
 	if err := b.coerceAll(exprs, construct); err != nil {
-		return t, err
+		return t, eval.ConversionError(err)
 	}
 	for _, e := range exprs {
 		switch {

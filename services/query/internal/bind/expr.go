@@ -114,7 +114,7 @@ func (b *binder) condition(s *scope, n *pg.Node, construct string) (*tree.Expr, 
 		return nil, err
 	}
 	context := builtin.Assignment
-	if e.Type.Category() == types.CategoryNumeric { // released versions accept WHERE 1
+	if e.Type.Category() == types.CategoryNumeric || e.Type.Is(types.Text) { // released versions accept WHERE 1 and WHERE text
 		context = builtin.Explicit
 	}
 	condition, err := b.coerce(e, types.Bool, context)
@@ -254,7 +254,7 @@ func (b *binder) sameType(s *scope, op tree.ExprOp, list []*pg.Node) (*tree.Expr
 func (b *binder) collate(s *scope, c *pg.CollateClause) (*tree.Expr, error) {
 	names := ast.Names(c.GetCollname())
 	if name := strings.ToLower(names[len(names)-1]); name != "c" && name != "posix" && name != "default" {
-		return nil, b.unsupported(c.GetLocation(), "the collation \""+name+"\"")
+		return nil, b.source.ErrorAt(dberr.Unsupported, c.GetLocation(), "collation %q is not supported; text compares by its bytes (collation \"C\")", name)
 	}
 	return b.expr(s, c.GetArg())
 }

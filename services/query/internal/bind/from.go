@@ -95,13 +95,18 @@ func (b *binder) fromItem(s, lateral *scope, n *pg.Node) (source, error) {
 func (b *binder) derived(s *scope, r *relation, name string, alias *pg.Alias) (source, error) {
 	marker := &column{expr: tree.NewConst(datum.Bool(true), types.Bool)}
 	b.materialize(r, append(slices.Clip(r.columns), marker), s.level)
+	for _, c := range r.columns { // a subquery's columns count as computed, but those of pg_catalog keep their special types
+		if c.mayBeNull(); c.origin != nil && c.origin.PostgresOID == 0 {
+			c.origin = nil
+		}
+	}
 	return b.aliased(r.node, &item{alias: name, columns: r.columns, present: marker.expr}, alias)
 }
 
 // aliased applies AS name (columns).
 func (b *binder) aliased(node *tree.Node, it *item, alias *pg.Alias) (source, error) {
 	if alias.GetAliasname() != "" {
-		it.alias, it.namespace = alias.GetAliasname(), ""
+		it.table, it.alias, it.namespace = it.alias, alias.GetAliasname(), ""
 	}
 	var err error
 	it.columns, err = b.renamed(it.alias, it.columns, alias.GetColnames())

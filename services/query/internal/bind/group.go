@@ -42,7 +42,9 @@ func (b *binder) group(s *scope, sel *selection, q *pg.SelectStmt) error {
 		return nil
 	}
 	for _, c := range sel.columns {
-		g.rewrite(&c.expr)
+		if g.rewrite(&c.expr); g.setNumber != nil {
+			c.mayBeNull()
+		}
 	}
 	for _, n := range slices.Concat(s.level.windows, s.level.expansions) {
 		n.EachExpr(g.rewrite)
@@ -135,5 +137,5 @@ func (g *grouping) addDependent(slot tree.Slot) error {
 			name = it.alias + "." + c.name
 		}
 	}
-	return g.b.errorAt(dberr.InvalidSQL, "42803", -1, "column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", name)
+	return g.b.errorAt(dberr.InvalidSQL, "42803", cmp.Or(g.s.level.reads[slot], -1), "column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", name)
 }

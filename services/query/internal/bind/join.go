@@ -44,16 +44,29 @@ func (b *binder) join(s, lateral *scope, j *pg.JoinExpr) (source, error) {
 	} else {
 		err = b.using(&out, left.columns, right.columns, j)
 	}
-	for _, it := range left.items {
-		it.nullable = it.nullable || keepsRight
+	if keepsRight {
+		left.pad()
 	}
-	for _, it := range right.items {
-		it.nullable = it.nullable || kind == pg.JoinType_JOIN_LEFT || kind == pg.JoinType_JOIN_FULL
+	if kind == pg.JoinType_JOIN_LEFT || kind == pg.JoinType_JOIN_FULL {
+		right.pad()
 	}
 	if err != nil || j.GetAlias() == nil {
 		return out, err
 	}
 	return b.aliased(out.node, &item{columns: out.columns}, j.GetAlias())
+}
+
+// pad notes that an outer join may set all of these columns to NULL.
+func (n names) pad() {
+	for _, it := range n.items {
+		it.nullable = true
+		for _, c := range it.columns {
+			c.mayBeNull()
+		}
+	}
+	for _, c := range n.columns {
+		c.mayBeNull()
+	}
 }
 
 // using adds the conditions of USING or NATURAL, and puts one merged column for each pair before the others.

@@ -3,6 +3,7 @@ package bind
 import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
 )
 
@@ -21,6 +22,11 @@ func (b *binder) noteTable(v *pg.RangeVar, t viewquery.Table, it *item) {
 }
 
 func (b *binder) noteColumn(c *column, location int32) {
+	if e := c.expr.Unlabeled(); e.Op == tree.Column {
+		if l := b.owners[e.Slot]; l != nil && l.clause == "" && l.reads[e.Slot] == 0 {
+			l.reads[e.Slot] = location
+		}
+	}
 	if b.Names == nil || location < 0 {
 		return
 	}

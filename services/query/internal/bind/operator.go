@@ -17,7 +17,7 @@ import (
 var comparisons = map[string]tree.ExprOp{"=": tree.Eq, "<>": tree.Ne, "!=": tree.Ne, "<": tree.Lt, "<=": tree.Le, ">": tree.Gt, ">=": tree.Ge}
 
 func (b *binder) operatorExpr(s *scope, e *pg.A_Expr) (*tree.Expr, error) {
-	name := ast.OperatorName(e)
+	name := strings.TrimPrefix(strings.Join(ast.Names(e.GetName()), "."), "pg_catalog.")
 	var nodes []*pg.Node
 	if e.GetLexpr() != nil {
 		nodes = append(nodes, e.GetLexpr())

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/eval"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
@@ -55,21 +55,6 @@ func (b *binder) resolve(name string, args []*tree.Expr, argNames []string, with
 }
 
 func isOperator(name string) bool { return strings.ContainsAny(name, "+-*/<>=~!@#%^&|`?") }
-
-func (b *binder) noSuchFunction(name string, args []*tree.Expr, ambiguous bool) error {
-	list := make([]string, len(args))
-	for i, e := range args {
-		list[i] = e.Type.String()
-	}
-	problem, state := "does not exist", "42883"
-	if ambiguous {
-		problem, state = "is not unique", "42725"
-	}
-	if isOperator(name) {
-		return b.errorAt(dberr.InvalidSQL, state, -1, "operator %s: %s", problem, strings.Join(slices.Insert(list, len(list)-1, name), " "))
-	}
-	return b.errorAt(dberr.InvalidSQL, state, -1, "function %s(%s) %s", name, strings.Join(list, ", "), problem)
-}
 
 // arrange matches arguments to a declaration by number and name; nil if they do not match.
 func arrange(f *builtin.Function, args []*tree.Expr, argNames []string) *candidate {
@@ -225,7 +210,7 @@ func (b *binder) apply(c *candidate) (e *tree.Expr, err error) {
 			err = b.noSuchFunction(c.f.Name, c.args, false)
 		}
 		if err != nil {
-			return nil, err
+			return nil, eval.ConversionError(err)
 		}
 		if t := e.Args[i].Type; declared.Is(types.AnyElement) || declared.Is(types.AnyArray) {
 			if declared.Is(types.AnyArray) {

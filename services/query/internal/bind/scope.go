@@ -28,10 +28,20 @@ type column struct {
 	meaning viewquery.Column
 }
 
+// mayBeNull removes the flags of its origin that an outer join or a grouping set makes untrue.
+func (c *column) mayBeNull() {
+	if c.origin != nil && (c.origin.NotNull || c.origin.PrimaryKey) {
+		origin := *c.origin
+		origin.NotNull, origin.PrimaryKey, c.origin = false, false, &origin
+	}
+}
+
 // item is an entry of FROM, by the name that qualifies its columns.
 type item struct {
 	alias, namespace string
-	columns          []*column
+	// table is the name that an alias hides.
+	table   string
+	columns []*column
 	// key are the slots of a table's primary key.
 	key []tree.Slot
 	// present is NULL if an outer join has padded the item's row. It is only looked at if nullable is set.
@@ -66,6 +76,9 @@ type level struct {
 	// showsSystem says that a star includes the system columns, as it does in the result of the statement itself.
 	showsSystem bool
 
+	// reads has the position at which each column is first read outside of aggregates, for the error of an ungrouped one.
+	reads map[tree.Slot]int32
+
 	aggregates tree.Node
 	groupings  []groupingCall
 	windows    []*tree.Node
@@ -77,7 +90,7 @@ type level struct {
 
 // newLevel starts a SELECT within a scope, which may be nil.
 func newLevel(parent *scope) *scope {
-	s := &scope{parent: parent, level: &level{}}
+	s := &scope{parent: parent, level: &level{reads: map[tree.Slot]int32{}}}
 	if parent != nil {
 		s.level.parent = parent.level
 	}
@@ -124,7 +137,13 @@ func (b *binder) item(s *scope, qualifier []string, location int32) (*item, erro
 	if it := s.findItem(qualifier); it != nil {
 		return it, nil
 	}
-	return nil, b.errorAt(dberr.TableNotFound, "42P01", location, "missing FROM-clause entry for table \"%s\"", qualifier[len(qualifier)-1])
+	name := strings.Join(qualifier, ".")
+	for ; s != nil; s = s.parent {
+		if i := slices.IndexFunc(s.items, func(it *item) bool { return it.table == name }); i >= 0 {
+			return nil, b.errorAt(dberr.InvalidSQL, "42P01", location, "invalid reference to FROM-clause entry for table \"%s\": its name here is \"%s\"", name, s.items[i].alias)
+		}
+	}
+	return nil, b.errorAt(dberr.InvalidSQL, "42P01", location, "missing FROM-clause entry for table \"%s\"", name)
 }
 
 // lookUp finds a column by its name and qualifier; nil if there is none.
@@ -143,7 +162,7 @@ func (b *binder) lookUp(s *scope, parts []string, location int32) (*column, erro
 		found, ambiguous = findColumn(at.columns, name)
 	}
 	if ambiguous {
-		return nil, b.errorAt(dberr.InvalidSQL, "42702", location, "column reference \"%s\" is ambiguous", name)
+		return nil, b.errorAt(dberr.InvalidSQL, "42702", location, "column reference \"%s\" is ambiguous: write the table before it, and give each column its own name", name)
 	}
 	return found, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/eval"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
@@ -341,5 +342,5 @@ func (b *binder) rowCount(s *scope, n *pg.Node, clause string) (*tree.Expr, erro
 	if count == nil && err == nil {
 		err = b.errorAt(dberr.InvalidSQL, "42804", ast.Location(n), "argument of %s must be type bigint, not type %s", clause, e.Type)
 	}
-	return count, b.within(err, n)
+	return count, b.within(eval.ConversionError(err), n)
 }

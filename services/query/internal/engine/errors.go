@@ -71,7 +71,7 @@ func raised(e *Error) error {
 	case e.Message == "DOUBLE out of range", e.Message == "FLOAT out of range":
 		return dberr.New(dberr.ValueOutOfRange, "%s", e.Message)
 	case strings.HasPrefix(e.Message, "More than one row returned by a subquery"):
-		return dberr.New(dberr.InvalidArgument, "more than one row returned by a subquery used as an expression").With(dberr.FieldState, "21000")
+		return dberr.New(dberr.InvalidSQL, "more than one row returned by a subquery used as an expression").With(dberr.FieldState, "21000")
 	}
 	return nil
 }

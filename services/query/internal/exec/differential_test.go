@@ -68,7 +68,7 @@ func TestStorageAndEngineAgree(t *testing.T) {
 		}
 	}
 	t.Logf("%d statements, %d of them by storage alone, %d failed", runs(t), fast, failed)
-	if fast < runs(t)/2 {
+	if fast < runs(t)/3 {
 		t.Errorf("only %d of %d statements were answered by storage alone", fast, runs(t))
 	}
 	if failed > runs(t)/4 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -30,6 +31,7 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/attempt"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/engine"
+	_ "github.com/kalamdb/kalamdb-go/services/query/internal/pgcatalog" // registers the catalog functions
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
@@ -258,6 +260,11 @@ type fixture struct {
 // nowUS is the statements' time: 2026-01-02 03:04:05.
 const nowUS = 1767323045000000
 
+// counter is the session of these tests, which can only make ids.
+type counter struct{ last atomic.Int64 }
+
+func (c *counter) NextID() int64 { return c.last.Add(1) }
+
 func start(t testing.TB, alloc memory.Allocator, tables ...*catalog.Table) *fixture {
 	t.Helper()
 	st := &memoryStorage{alloc: alloc, tables: map[uint32]*catalog.Table{}, rows: map[string][]row{}}
@@ -279,10 +286,12 @@ func start(t testing.TB, alloc memory.Allocator, tables ...*catalog.Table) *fixt
 	}
 	view := route.View()
 	eng, err := engine.New(engine.Config{})
+	ids := &counter{}
 	if err != nil {
 		t.Fatal(err)
 	}
 	r, err := New(Config{Catalog: view, Systems: systemtable.New(systemtable.Config{Catalog: view}), Engine: eng,
+		Session: func(context.Context, *plan.Env) any { return ids },
 		Storage: storageclient.New(route).WithAllocator(alloc)})
 	if err != nil {
 		t.Fatal(err)

@@ -61,9 +61,9 @@ func TestNumberErrors(t *testing.T) {
 		"SELECT i + 1 FROM numbers":                                       "INT out of range",
 		"SELECT b * 2 FROM numbers":                                       "BIGINT out of range",
 		"SELECT s::smallint + s FROM numbers":                             "SMALLINT out of range",
-		"SELECT - (s - 65535)::smallint FROM numbers":                     "number out of range",
+		"SELECT - (s - 65535)::smallint FROM numbers":                     "SMALLINT out of range",
 		"SELECT b::int FROM numbers":                                      "9223372036854775807 is out of range for INT",
-		"SELECT 3e10::double precision::int":                              "30000000000.0 is out of range for INT",
+		"SELECT 3e10::double precision::int":                              "30000000000 is out of range for INT",
 		"SELECT 30000000000.5::int":                                       "30000000001 is out of range for INT",
 		"SELECT 123456::numeric(5,2)":                                     "123456 is out of range for DECIMAL(5,2)",
 		"SELECT 1 / (i - i) FROM numbers":                                 "division by zero",
@@ -72,7 +72,7 @@ func TestNumberErrors(t *testing.T) {
 		"SELECT d / 0 FROM numbers":                                       "division by zero",
 		"SELECT 0 ^ -1":                                                   "zero raised to a negative power is undefined",
 		"SELECT power(10, 400)":                                           "DOUBLE out of range",
-		"SELECT 99999999999999999999999999999999999999. + n FROM numbers": "is out of range for DECIMAL(38,2)",
+		"SELECT 99999999999999999999999999999999999999. + n FROM numbers": "more than 36 digits before the point and 2 after it",
 	} {
 		if got, err := f.query(t, sql); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %q, %v; want %s", sql, got, err, want)

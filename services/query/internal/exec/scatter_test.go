@@ -96,7 +96,7 @@ func TestAcrossUsersPushesDown(t *testing.T) {
 		}
 	}
 	lines, err := f.Explain(t.Context(), f.env, parse(t, "SELECT id FROM all_users(app.notes) WHERE _user_id = 'x'"))
-	if text := strings.Join(lines, "\n"); err != nil || !strings.Contains(text, "shards: 4") || !strings.Contains(text, "=(_user_id, 'x')") {
+	if text := strings.Join(lines, "\n"); err != nil || !strings.Contains(text, "shards: 4") || !strings.Contains(text, "_user_id = 'x'") {
 		t.Errorf("%s %v", text, err)
 	}
 }
