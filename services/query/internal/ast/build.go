@@ -8,30 +8,13 @@ import (
 
 // Short constructors and readers for parse trees.
 
-// Call is name(args…).
-func Call(name string, args ...*pg.Node) *pg.Node {
-	return pg.MakeFuncCallNode([]*pg.Node{pg.MakeStrNode(name)}, args, -1)
-}
-
-// Text is a text constant.
-func Text(s string) *pg.Node { return pg.MakeAConstStrNode(s, -1) }
-
 // Number is an integer constant.
 func Number(v int64) *pg.Node { return pg.MakeAConstIntNode(v, -1) }
 
-// Null is the constant NULL.
-func Null() *pg.Node {
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Isnull: true, Location: -1}}}
-}
-
-// Cast is arg::typeName, a name of EngineTypes or interval.
+// Cast is arg::typeName.
 func Cast(arg *pg.Node, typeName string) *pg.Node {
-	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: arg, TypeName: TypeName(typeName, nil, nil), Location: -1}}}
-}
-
-// Operator is l op r.
-func Operator(op string, l, r *pg.Node) *pg.Node {
-	return pg.MakeAExprNode(pg.A_Expr_Kind_AEXPR_OP, []*pg.Node{pg.MakeStrNode(op)}, l, r, -1)
+	to := &pg.TypeName{Names: []*pg.Node{pg.MakeStrNode(typeName)}, Typemod: -1, Location: -1}
+	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: arg, TypeName: to, Location: -1}}}
 }
 
 // Column refers to a column, perhaps behind the name of its table.

@@ -278,15 +278,6 @@ func (w *rowWriter) copy(n *Node) *Node {
 	return Clone(n)
 }
 
-// CompareRows compares two rows by =, <>, <, <=, > or >=, as a parsed statement does.
-func (t *Tree) CompareRows(op string, left, right []*Node, at int32) (*Node, error) {
-	w := &rowWriter{tree: t}
-	row := func(values []*Node) *Node {
-		return &Node{Node: &pg.Node_RowExpr{RowExpr: &pg.RowExpr{Args: values}}}
-	}
-	return w.compare(op, row(left), row(right), at), w.err
-}
-
 func comparisonNode(op string, l, r *Node, at int32) *Node {
 	return pg.MakeAExprNode(pg.A_Expr_Kind_AEXPR_OP, []*Node{pg.MakeStrNode(op)}, l, r, at)
 }

@@ -7,7 +7,6 @@ import (
 	duckdb "github.com/duckdb/duckdb-go-bindings"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/vector"
 )
 
 // batchBytesMax bounds the values of one batch: DuckDB lets many values of a result share their memory,
@@ -25,8 +24,27 @@ type resultChunk struct {
 }
 
 type textColumn struct {
-	cells []vector.String
-	valid func(int) bool
+	cells []stringCell
+	// validity has a bit for each row that is not NULL. It is nil if no row is NULL.
+	validity []uint64
+}
+
+// stringCell is the layout of a string in a vector: its length, then its bytes or a prefix and a pointer.
+type stringCell struct {
+	length uint32
+	_      [12]byte
+}
+
+func newTextColumn(v duckdb.Vector, rows int) textColumn {
+	t := textColumn{cells: unsafe.Slice((*stringCell)(duckdb.VectorGetData(v)), rows)}
+	if mask := (*uint64)(duckdb.VectorGetValidity(v)); mask != nil {
+		t.validity = unsafe.Slice(mask, (rows+63)/64)
+	}
+	return t
+}
+
+func (t *textColumn) valid(row int) bool {
+	return t.validity == nil || t.validity[row/64]&(1<<(row%64)) != 0
 }
 
 // newResultChunk takes the chunk over.
@@ -36,7 +54,7 @@ func newResultChunk(chunk duckdb.DataChunk, schema *arrow.Schema) *resultChunk {
 		switch t := f.Type.(type) {
 		case *arrow.StringType, *arrow.BinaryType:
 			v := duckdb.DataChunkGetVector(chunk, duckdb.IdxT(i))
-			c.texts = append(c.texts, textColumn{cells: vector.Values[vector.String](v, c.rows), valid: vector.Valid(v)})
+			c.texts = append(c.texts, newTextColumn(v, c.rows))
 		case *arrow.FixedSizeListType:
 			c.fixed += int(t.Len()) * arrow.Float32SizeBytes
 		}
@@ -53,7 +71,7 @@ func (c *resultChunk) next() (end int, err error) {
 		row := c.fixed
 		for _, t := range c.texts {
 			if t.valid(end) {
-				row += int(t.cells[end].Length)
+				row += int(t.cells[end].length)
 			}
 		}
 		if row > batchBytesMax {

@@ -10,56 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
-// engineWords are keywords of the engine that PostgreSQL allows as names. The text that is written from
-// a parse tree quotes PostgreSQL's keywords only.
-var engineWords = map[string]bool{"anti": true, "asof": true, "at": true, "by": true, "columns": true, "describe": true,
-	"generated": true, "glob": true, "lambda": true, "map": true, "pivot": true, "pivot_longer": true, "pivot_wider": true,
-	"positional": true, "qualify": true, "semi": true, "show": true, "struct": true, "summarize": true, "try_cast": true,
-	"unpack": true, "unpivot": true}
-
-// quoteKeywords makes the names among engineWords quoted ones, by writing them in capitals: those are
-// quoted, and to the engine a name is the same in capitals. Names of results are not touched; any word
-// may follow AS.
-func quoteKeywords(stmt proto.Message) {
-	Walk(stmt, func(m proto.Message) bool {
-		switch n := m.(type) {
-		case *pg.ColumnRef:
-			quoteAll(n.GetFields())
-		case *pg.RangeVar:
-			quote(&n.Relname)
-		case *pg.Alias:
-			quote(&n.Aliasname)
-			quoteAll(n.GetColnames())
-		case *pg.CommonTableExpr:
-			quote(&n.Ctename)
-			quoteAll(n.GetAliascolnames())
-		case *pg.JoinExpr:
-			quoteAll(n.GetUsingClause())
-		case *pg.WindowDef:
-			quote(&n.Name)
-			quote(&n.Refname)
-		}
-		return true
-	})
-}
-
-func quoteAll(list []*pg.Node) {
-	for _, n := range list {
-		if s := n.GetString_(); s != nil {
-			quote(&s.Sval)
-		}
-	}
-}
-
-func quote(name *string) {
-	if engineWords[*name] {
-		*name = strings.ToUpper(*name)
-	}
-}
-
 // A parse tree has no parentheses, and the text that is written from it leaves out those it believes
-// PostgreSQL does not need; some of them are needed after all, and the engine's precedences are not
-// quite PostgreSQL's. So every operand that is an expression of operators itself is marked by a call,
+// PostgreSQL does not need; some of them are needed after all.
+// So every operand that is an expression of operators itself is marked by a call,
 // and the call's name is taken out of the text again: what remains of it is a pair of parentheses.
 
 // parenMark is the name of the marking call, to which a number is added when a literal holds it.
@@ -68,13 +21,6 @@ const parenMark = "kalam_paren"
 // parenAttempts bounds the search for a mark that no literal holds. One attempt is all that is needed
 // unless a text was written to defeat this.
 const parenAttempts = 8
-
-// EngineText writes the statement as the engine's text.
-func EngineText(q *pg.SelectStmt) (string, error) {
-	stmt := &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: q}}
-	quoteKeywords(stmt)
-	return QueryText(stmt)
-}
 
 // QueryText writes a statement as text that PostgreSQL's parser reads as the same. It changes the statement.
 func QueryText(stmt *pg.Node) (string, error) {
