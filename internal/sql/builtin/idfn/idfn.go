@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/eval"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
@@ -35,7 +36,8 @@ func init() {
 	// Released versions compare and combine UUIDs with text, such as the results of uuid_v7 and current_user_id.
 	builtin.RegisterCasts(builtin.Cast{From: types.Text, To: types.UUID, Context: builtin.Implicit,
 		Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-			return types.UUID.Parse(args[0].AsText())
+			d, err := types.UUID.Parse(args[0].AsText())
+			return d, eval.ConversionError(err)
 		}})
 }
 

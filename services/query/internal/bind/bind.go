@@ -115,8 +115,20 @@ func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 		b.out.Plan.Output = append(b.out.Plan.Output, resultOfWide(source.Stmt.GetSelectStmt(), c.name, c.expr))
 		b.out.Columns = append(b.out.Columns, Column{Name: c.name, Origin: c.origin})
 	}
+	if countsTable(source.Stmt.GetSelectStmt()) && len(b.out.Tables) == 1 && b.out.Tables[0].Stored != nil {
+		b.out.Columns[0].Origin = &catalog.Column{Type: catalog.Type{Kind: catalog.BigInt}, NotNull: true}
+	}
 	b.out.Plan.Root, b.out.Plan.Slots = r.node, len(b.owners)
 	return b.out, nil
+}
+
+// countsTable reports whether a query is SELECT count(*) FROM table, which released versions describe as NOT NULL.
+func countsTable(q *pg.SelectStmt) bool {
+	if len(q.GetTargetList()) != 1 || len(q.GetFromClause()) != 1 || q.GetFromClause()[0].GetRangeVar() == nil || len(q.GetGroupClause()) > 0 {
+		return false
+	}
+	f := q.GetTargetList()[0].GetResTarget().GetVal().GetFuncCall()
+	return ast.FunctionName(f) == "count" && f.GetAggStar() && f.GetOver() == nil && f.GetAggFilter() == nil
 }
 
 // relation is a bound query or FROM item. The expressions of its columns are evaluated for the rows of its node.

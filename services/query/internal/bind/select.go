@@ -90,7 +90,8 @@ func (b *binder) simpleSelect(s *scope, q *pg.SelectStmt) (*relation, error) {
 	if err != nil {
 		return nil, err
 	}
-	sel := &selection{relation: relation{node: filtered(from.node, where)}}
+	rows := filtered(from.node, where)
+	sel := &selection{relation: relation{node: rows}}
 	if err := b.defineWindows(s.level, q.GetWindowClause()); err != nil {
 		return nil, err
 	}
@@ -108,10 +109,34 @@ func (b *binder) simpleSelect(s *scope, q *pg.SelectStmt) (*relation, error) {
 	if err := b.group(inner, sel, q); err != nil {
 		return nil, err
 	}
+	if q == b.source.Stmt.GetSelectStmt() && len(s.level.windows) > 0 && sel.node == rows && len(sel.order)+len(sel.distinct) == 0 {
+		sel.order = b.keyOrder(s, from.node)
+	}
 	for _, n := range slices.Concat(s.level.windows, s.level.expansions) {
 		n.Inputs, sel.node = []*tree.Node{sel.node}, n
 	}
 	return b.finish(s, sel, q)
+}
+
+// keyOrder is the order of the primary key, which the rows of a single table have without ORDER BY, and which a window
+// function would disturb. It is nil for any other source.
+func (b *binder) keyOrder(s *scope, from *tree.Node) (order []ordered) {
+	if from.Op != tree.TableScan {
+		return nil
+	}
+	t := b.out.Tables[from.Scan.Table]
+	if t.Stored == nil || t.AllUsers {
+		return nil
+	}
+	for i := range t.Stored.Key() {
+		c := t.Stored.KeyColumn(i)
+		if c.Hidden {
+			from.Scan.Columns, from.Slots = append(from.Scan.Columns, c.ID), append(from.Slots, b.newSlot(s.level, types.OfColumn(c)).Slot)
+		}
+		key := tree.NewColumn(from.Slots[slices.Index(from.Scan.Columns, c.ID)], types.OfColumn(c))
+		order = append(order, ordered{column: &column{expr: key}})
+	}
+	return order
 }
 
 // orderResult applies ORDER BY and LIMIT to a set operation or a VALUES list.

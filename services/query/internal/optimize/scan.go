@@ -73,6 +73,9 @@ func (o *optimizer) terms(s scanned, conditions []*tree.Expr) (terms []tree.Term
 			rest = append(rest, c)
 		}
 	}
+	for _, c := range rest {
+		terms = append(terms, s.prefixRange(c, terms)...)
+	}
 	rest = slices.DeleteFunc(rest, func(c *tree.Expr) bool {
 		before := s.path(terms, nil)
 		if before.unique || !c.HasSubquery() {
@@ -124,6 +127,7 @@ func (s scanned) alternatives(terms []tree.Term, conditions []*tree.Expr) [][]tr
 				if t, ok := s.term(part); ok {
 					own = append(own, t)
 				}
+				own = append(own, s.prefixRange(part, slices.Concat(terms, own))...)
 			}
 			if s.path(slices.Concat(terms, own), nil).rows() >= without.rows() {
 				break
