@@ -51,7 +51,7 @@ func (t Type) IntegerKind() catalog.TypeKind {
 
 // Computed is the type of a value that a function selects or derives from values of type t, as max and abs do.
 func (t Type) Computed() Type {
-	t.Long, t.DateTime = t.Wide, false
+	t.Long = t.Wide
 	if t.Padded {
 		t.Padded, t.Length = false, 0
 	}

@@ -13,7 +13,7 @@ func init() {
 		Name: "unnest", Args: builtin.Args(array), Result: element, Rows: unnest,
 		ResultOf: func(args []builtin.Argument) (types.Type, error) { return args[0].Type.Base(), nil },
 	})
-	builtin.Register(builtin.Function{Name: "generate_subscripts", Args: builtin.Args(array, types.Int8), Result: types.Int4, Rows: subscripts})
+	builtin.Register(builtin.Function{Name: "generate_subscripts", Args: builtin.Args(array, types.Int8), Result: types.Int8, Rows: subscripts})
 }
 
 // flattener visits the innermost elements of an array in order.

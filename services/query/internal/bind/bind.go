@@ -135,6 +135,8 @@ func countsTable(q *pg.SelectStmt) bool {
 type relation struct {
 	node    *tree.Node
 	columns []*column
+	// keepsOrigins marks a view of one table. Other subqueries show their columns without flags and declared lengths.
+	keepsOrigins bool
 }
 
 // step is called for every node of the parse tree.

@@ -37,6 +37,14 @@ func objectKind(t types.Type) string {
 	return ""
 }
 
+// withoutCatalogName turns name, oid and their kind into text and bigint, as they are outside the query that reads them.
+func withoutCatalogName(t types.Type) types.Type {
+	if !t.IsArray() && objectKind(t) == "" {
+		t.CatalogOID = 0
+	}
+	return t
+}
+
 func textConst(s string) *tree.Expr { return tree.NewConst(datum.Text(s), types.Text) }
 
 // objectNamed looks up the number of an object. With orNull, a name that does not exist is no error.

@@ -93,6 +93,14 @@ func (b *binder) fromItem(s, lateral *scope, n *pg.Node) (source, error) {
 
 // derived makes an entry of a query's result.
 func (b *binder) derived(s *scope, r *relation, name string, alias *pg.Alias) (source, error) {
+	for _, c := range r.columns {
+		if c.expr.Op == tree.Column { // otherwise the type is that of a new slot
+			c.expr = tree.NewColumn(c.expr.Slot, withoutCatalogName(c.expr.Type))
+		}
+		if !r.keepsOrigins {
+			c.origin = nil
+		}
+	}
 	marker := &column{expr: tree.NewConst(datum.Bool(true), types.Bool)}
 	b.materialize(r, append(slices.Clip(r.columns), marker), s.level)
 	for _, c := range r.columns { // a subquery's columns count as computed, but those of pg_catalog keep their special types
@@ -164,6 +172,7 @@ func (b *binder) view(s *scope, view *catalogv1.View, v *pg.RangeVar) (source, e
 	if err != nil {
 		return source{}, b.source.At(dberr.New(dberr.CodeOf(err), "view %s: %w", catalog.ViewName(view), err), v.GetLocation())
 	}
+	r.keepsOrigins = len(q.GetFromClause()) == 1 && q.GetFromClause()[0].GetRangeVar() != nil
 	for i := range min(len(r.columns), len(view.GetColumns())) {
 		r.columns[i].name, r.columns[i].meaning.ID = catalog.ViewColumn(view, i), uint32(i)+1
 	}

@@ -93,9 +93,13 @@ func (b *binder) adaptParams(args []*tree.Expr) (err error) {
 func (b *binder) comparable(args []*tree.Expr) (err error) {
 	padded := slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Type.Padded })
 	single := slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Type.Is(types.Float4) })
+	common, _, _ := commonType(typesOf(args))
+	integers := isInteger(common) && !slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Type.CatalogOID != 0 })
 	object := slices.IndexFunc(args, func(e *tree.Expr) bool { return objectKind(e.Type) != "" })
 	for i, e := range args {
 		switch {
+		case integers && isUnknown(e) && e.Op == tree.Param: // a value beyond the column's range matches no row
+			args[i], err = b.cast(e, types.Int8)
 		case object >= 0 && isUnknown(e):
 			args[i], err = b.cast(e, args[object].Type)
 		case padded && isUnknown(e): // the trailing spaces of a char(n) mean nothing

@@ -27,7 +27,7 @@ func (b *binder) subLink(s *scope, link *pg.SubLink) (*tree.Expr, error) {
 	}
 	value := r.columns[0].expr
 	if kind == pg.SubLinkType_ARRAY_SUBLINK {
-		return &tree.Expr{Op: tree.ArrayOf, Type: types.ArrayOf(value.Type), Query: r.node, Args: []*tree.Expr{value}}, nil
+		return &tree.Expr{Op: tree.ArrayOf, Type: types.ArrayOf(withoutCatalogName(value.Type)), Query: r.node, Args: []*tree.Expr{value}}, nil
 	}
 	return &tree.Expr{Op: tree.Scalar, Type: value.Type, Query: r.node, Args: []*tree.Expr{value}}, nil
 }

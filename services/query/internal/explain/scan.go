@@ -65,7 +65,7 @@ func (w *writer) scan(n *tree.Node) (title string, details []string) {
 	}
 	if t.Kind != catalog.StreamTable && !table.AllUsers && !s.IncludeDeleted {
 		if use := r.use(t); use.Index != nil {
-			add("by index %s: saves %s", use.Index.Name, use.Saves())
+			add("by index %s: saves %s", use, use.Saves())
 		}
 		if hint := r.hint(); hint != "" && !slices.Contains(w.hints, HintPrefix+hint) {
 			w.hints = append(w.hints, HintPrefix+hint)

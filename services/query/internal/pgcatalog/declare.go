@@ -113,7 +113,7 @@ func declareMissingObjects() {
 // declareVectors registers the functions by which clients number the columns of an index.
 func declareVectors() {
 	builtin.Register(builtin.Function{
-		Name: "vector_subscripts", Args: builtin.Args(types.AnyArray, types.Int8), Result: types.Int4,
+		Name: "vector_subscripts", Args: builtin.Args(types.AnyArray, types.Int8), Result: types.Int8,
 		Rows: func(_ *builtin.Call, args []datum.Datum) (builtin.Iterator, error) {
 			n := int64(-1) // an int2vector starts at 0
 			return func() (datum.Datum, bool, error) {
