@@ -61,6 +61,9 @@ func (c *conn) runPortal(ctx context.Context, p *portal, most int) error {
 		if done, err := c.short(ctx, p, most); done || err != nil {
 			return err
 		}
+		if c.tx == nil && most == 0 && (p.command == "INSERT" || p.command == "UPDATE" || p.command == "DELETE") {
+			return c.returning(ctx, p)
+		}
 		var err error
 		if p.rows, err = c.open(ctx, p); err != nil {
 			return err
@@ -95,11 +98,33 @@ func (c *conn) short(ctx context.Context, p *portal, most int) (done bool, err e
 		p.long = longFor
 		return false, nil
 	}
+	c.sendWritten(p, r)
+	return true, nil
+}
+
+// returning runs a write with RETURNING. Few rows come as this protocol has them; many come as Arrow, as do all from a node of an
+// earlier release.
+func (c *conn) returning(ctx context.Context, p *portal) error {
+	r, err := c.one(ctx, p, p.form)
+	if err != nil {
+		return err
+	}
+	if len(r.GetArrowIpc()) == 0 {
+		c.sendWritten(p, r)
+		return nil
+	}
+	if p.rows, err = c.wholeRows(r); err != nil {
+		return err
+	}
+	return c.fetch(ctx, p, 0)
+}
+
+// sendWritten ends a portal with rows that are messages of this protocol already.
+func (c *conn) sendWritten(p *portal, r *queryv1.StatementResult) {
 	c.out = append(c.out, r.GetRows()...)
 	rowform.Leave(r.GetRows())
 	p.done = true
 	c.complete(p.command, r.GetRowCount())
-	return true, nil
 }
 
 // open runs a statement that gives rows: as a stream, or whole when it writes or stands in a transaction.
@@ -111,6 +136,11 @@ func (c *conn) open(ctx context.Context, p *portal) (*rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.wholeRows(r)
+}
+
+// wholeRows reads the Arrow rows of a result that came in one message.
+func (c *conn) wholeRows(r *queryv1.StatementResult) (*rows, error) {
 	if r.GetTruncated() {
 		return nil, errTruncated
 	}
@@ -121,7 +151,7 @@ func (c *conn) open(ctx context.Context, p *portal) (*rows, error) {
 	return c.rowsOf(r.GetArrowIpc(), size)
 }
 
-// one runs a statement and returns its result whole. form is for short reads.
+// one runs a statement and returns its result whole. form is for short reads and RETURNING.
 func (c *conn) one(ctx context.Context, p *portal, form *storagev1.RowForm) (*queryv1.StatementResult, error) {
 	settings, err := c.settingsFor(ctx, p.readsSettings)
 	if err != nil {
