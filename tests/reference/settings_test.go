@@ -15,7 +15,8 @@ import (
 )
 
 // sizedByMemory are the settings whose default depends on the machine. Their descriptions give the rule.
-var sizedByMemory = []string{"storage.cache_bytes", "storage.memtable_bytes", "storage.segment_cache_bytes"}
+var sizedByMemory = []string{"storage.cache_bytes", "storage.memtable_bytes", "storage.segment_cache_bytes",
+	"storage.statement_memory_bytes", "storage.account_memory_bytes", "storage.statements_memory_bytes"}
 
 func settingsPage(p *page) {
 	keys := map[string]config.Key{}
