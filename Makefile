@@ -30,6 +30,7 @@ RUNS ?= 120
 SEEDS ?= 50
 STATEMENTS ?= 200000
 RELEASED ?= ../shared/released
+EVERYDAY ?= ../shared/bench
 TARGET ?= cluster
 TIMES ?= 9
 # The linter looks at what is newer than this commit.
@@ -276,8 +277,12 @@ growth: build ## what becomes slower with a user's messages, tables, users, flus
 idle: build ## what a Raft group costs that nobody writes to, and requests cost each role, for docs/scaling.md (ARGS='-json file')
 	go run -tags $(TAGS) ./tests/cmd/idle -bin bin $(ARGS)
 
+.PHONY: bench-everyday
+bench-everyday: build ## everyday chat queries and sysbench's single statements beside PostgreSQL (apt-get install postgresql sysbench)
+	tests/everyday.sh bin/kalamdb '$(EVERYDAY)' $(ARGS)
+
 .PHONY: bench
-bench: build ## W1, W2, W4, W5, W6, W8, W11 against the floor, PostgreSQL and etcd (apt-get install postgresql etcd-server)
+bench: build bench-everyday ## W1, W2, W4, W5, W6, W8, W11 against the floor, PostgreSQL and etcd (apt-get install postgresql etcd-server)
 	go run -tags $(TAGS) ./tests/cmd/bench -server bin/kalamdb
 
 .PHONY: bench-import

@@ -163,7 +163,7 @@ func TestPackageNamesAreUnique(t *testing.T) {
 		}
 		seen[p.Name] = p.folder()
 		for _, banned := range []string{"util", "utils", "common", "helpers", "helper", "types", "base", "misc"} {
-			if p.Name == banned {
+			if p.Name == banned && p.folder() != "internal/sql/types" { // whose subject is the types of SQL
 				t.Errorf("%s: %q says nothing about what is inside", p.folder(), p.Name)
 			}
 		}

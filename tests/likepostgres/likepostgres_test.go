@@ -24,6 +24,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+	"github.com/kalamdb/kalamdb-go/services/query"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 	"github.com/kalamdb/kalamdb-go/tests/pgserver"
 )
@@ -31,6 +32,7 @@ import (
 var (
 	statements = flag.Int("statements", 0, "compare so many random statements with a PostgreSQL that is installed here")
 	seed       = flag.Uint64("seed", 1, "the first seed")
+	engine     = flag.String("engine", "auto", "the value of query.engine: auto, rows or duckdb")
 	show       = flag.Int("show", 40, "how many differences to show, one of each sort")
 )
 
@@ -52,7 +54,7 @@ func TestRandomStatements(t *testing.T) {
 	if *statements == 0 {
 		return
 	}
-	ours, theirs := &kalam{c: cluster.Start(t)}, startPostgres(t)
+	ours, theirs := &kalam{c: cluster.Start(t, cluster.Query(func(q *query.Config) { q.Engine = *engine }))}, startPostgres(t)
 	found := &findings{seen: map[string]int{}, report: func(text string) { t.Error(text) }, note: func(text string) { t.Log(text) }}
 	for s := *seed; found.compared < *statements; s++ {
 		compareSeed(t, ours, theirs, s, found)
@@ -167,6 +169,10 @@ func (k *kalam) fresh(t *testing.T, seed uint64) {
 	sql := "DROP NAMESPACE IF EXISTS app CASCADE; CREATE NAMESPACE app"
 	for _, tab := range tables {
 		sql += "; " + tab.definition(sort)
+	}
+	if seed%4 >= 2 { // the optimizer then chooses other plans
+		sql += `; CREATE INDEX ON msg (room, id); CREATE INDEX ON msg (author DESC, tokens); CREATE INDEX ON msg (cost); CREATE INDEX ON msg (sent_at);
+			CREATE INDEX ON room (last_author); CREATE INDEX ON room ("maxSize" NULLS FIRST); CREATE INDEX ON "Order" ("end")`
 	}
 	if a := k.run(t, sql); a.refused != "" {
 		t.Fatal(sql, a)

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -99,4 +100,10 @@ func (r *Runner) boundScan(ctx context.Context, env *plan.Env, s *analytic.Scan,
 	}
 	return &tableScan{Table: s.Table.Stored, AllUsers: s.Table.AllUsers, IncludeDeleted: s.IncludeDeleted, Order: s.Order,
 		Filter: values.Filter, Limit: values.Limit, Offset: values.Offset, Visible: seen.Visible}, nil
+}
+
+// usesDuckDB reports whether a plan hands a subtree to DuckDB when its tables are large.
+func (r *Runner) usesDuckDB(ctx context.Context, p *prepared) bool {
+	variant := r.columnar(ctx, p).variant
+	return variant != nil && slices.ContainsFunc(variant.subtrees, func(s *analytic.Subtree) bool { return s.SQL != "" })
 }

@@ -160,7 +160,7 @@ func (r *Runner) Explain(ctx context.Context, env plan.Env, sel *sqlfront.Select
 	if err != nil {
 		return nil, err
 	}
-	return explain.Lines(explain.Input{Query: p.Query, Beside: req != nil, Shards: state.Shards.Shards(),
+	return explain.Lines(explain.Input{Query: p.Query, Beside: req != nil, Analytic: r.usesDuckDB(ctx, p), Shards: state.Shards.Shards(),
 		Value: func(e *tree.Expr) (datum.Datum, bool) { return fixedValue(ctx, &env, e) }}), nil
 }
 

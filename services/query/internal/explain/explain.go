@@ -20,6 +20,8 @@ type Input struct {
 	*bind.Query
 	// Beside says that the plan runs on a storage node.
 	Beside bool
+	// Analytic says that DuckDB computes a part of it if the tables are large.
+	Analytic bool
 	Shards uint32
 	// Value evaluates an expression that depends on no row; ok is false for others.
 	Value func(e *tree.Expr) (d datum.Datum, ok bool)
@@ -47,6 +49,9 @@ func Lines(in Input) []string {
 		root = &tree.Node{Op: tree.Project, Inputs: []*tree.Node{root}, Exprs: in.Plan.Output}
 	}
 	w.node(root, place, "")
+	if in.Analytic {
+		w.lines = append(w.lines, "Note: DuckDB computes a part of this plan if the tables are large")
+	}
 	return append(w.lines, w.hints...)
 }
 

@@ -3,8 +3,6 @@
 package plan
 
 import (
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
@@ -34,8 +32,6 @@ type Env struct {
 	Declared bool
 	// Settings are those of the client's connection, for functions that ask for them.
 	Settings map[string]string
-	// Returnable says why the rows of RETURNING cannot be returned; nil: any can.
-	Returnable func(arrow.RecordBatch) error
 	// Lease is that of the row which an UPDATE writes; nil: it has none.
 	Lease *queryv1.RowLease
 }
