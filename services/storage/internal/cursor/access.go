@@ -138,7 +138,9 @@ func (h *chooser) refined(u *indexuse.Use) path {
 	for i := range h.scan.AnyOf {
 		p.alternatives = append(p.alternatives, i)
 	}
-	if u.Ties > 0 && u.Ties < len(p.bounding) && len(p.alternatives) > 0 { // a run of ties must lie in one span
+	// A run of ties must lie in one span. Alternatives, or a list for a later column, would split it.
+	listed := func(c catalog.IndexColumn) bool { return h.shape.Of(c.ID)&indexuse.InList != 0 }
+	if u.Ties > 0 && u.Ties < len(p.bounding) && (len(p.alternatives) > 0 || slices.ContainsFunc(p.bounding[u.Ties:], listed)) {
 		p.bounding = p.bounding[:u.Ties]
 	}
 	return p
@@ -212,7 +214,7 @@ func entryColumns(t *catalog.Table, u *indexuse.Use) []uint32 {
 }
 
 var restrictions = map[tree.ExprOp]indexuse.Restriction{
-	tree.Eq: indexuse.Equal, tree.In: indexuse.InList,
+	tree.Eq: indexuse.Equal, tree.In: indexuse.InList, tree.IsNull: indexuse.IsNull,
 	tree.Gt: indexuse.LowerBound, tree.Ge: indexuse.LowerBound, tree.Lt: indexuse.UpperBound, tree.Le: indexuse.UpperBound,
 }
 

@@ -29,6 +29,9 @@ func history(t *testing.T) (*readtest.Node, *catalog.Table) {
 		rows[i][room-1] = datum.Text(map[bool]string{true: "old", false: "new"}[i < 10])
 		rows[i][id-1], rows[i][number-1], rows[i][tag-1] = datum.Int(int64(i)), datum.Int(int64(historyRows-i)), datum.Text(fmt.Sprint(i))
 	}
+	for i := range 3 {
+		rows[historyRows/2+i][number-1] = datum.Null
+	}
 	node.Put(table, rows...)
 	return node, table
 }
@@ -49,6 +52,9 @@ func selectiveScans() map[string]selective {
 	return map[string]selective{
 		"the key":         {scan: tree.Scan{Terms: term(id, tree.Eq)}, request: rowexec.Request{Terms: values(datum.Int(7))}, want: 1},
 		"a UNIQUE column": {scan: tree.Scan{Terms: term(tag, tree.Eq)}, request: rowexec.Request{Terms: values(datum.Text("7"))}, want: 1},
+		"IS NULL":         {scan: tree.Scan{Terms: term(number, tree.IsNull)}, request: rowexec.Request{Terms: values(datum.Bool(true))}, want: 3},
+		"OR with IS NULL": {scan: tree.Scan{AnyOf: [][]tree.Term{term(number, tree.IsNull), term(number, tree.Le)}}, want: 5,
+			request: rowexec.Request{AnyOf: [][]datum.Datum{values(datum.Bool(true)), values(datum.Int(2))}}},
 		"a policy": {want: 10, condition: predicate.Call("in", predicate.Column(room),
 			predicate.Literal(datum.Text("old")), predicate.Literal(datum.Text("none")))},
 		"OR on one index": {scan: tree.Scan{AnyOf: [][]tree.Term{term(number, tree.Le), term(number, tree.Gt)}}, want: 5,

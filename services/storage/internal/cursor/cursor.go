@@ -84,6 +84,11 @@ func (v *View) Cursor(n *tree.Node) (rowexec.Cursor, error) {
 	if n.Scan.Table < 0 || n.Scan.Table >= len(v.Partitions) || len(n.Slots) != len(n.Scan.Columns) {
 		return nil, dberr.New(dberr.InvalidArgument, "a scan must name one of the plan's %d tables and have a slot for each column", len(v.Partitions))
 	}
+	for _, term := range slices.Concat(n.Scan.Terms, slices.Concat(n.Scan.AnyOf...)) {
+		if restrictions[term.Op] == 0 {
+			return nil, dberr.New(dberr.Unsupported, "this node cannot scan with the operator %q", term.Op)
+		}
+	}
 	return v.NewCursor(n), nil
 }
 
@@ -103,11 +108,6 @@ func (c *Cursor) prepare() error {
 		return nil
 	}
 	terms := slices.Concat(scan.Terms, slices.Concat(scan.AnyOf...))
-	for _, term := range terms {
-		if restrictions[term.Op] == 0 {
-			return dberr.New(dberr.Unsupported, "this node cannot scan with the operator %q", term.Op)
-		}
-	}
 	for _, id := range slices.Concat(scan.Columns, termColumns(terms), idsOf(c.order)) {
 		if _, ok := p.Table.AnyColumn(id); !ok {
 			return dberr.New(dberr.ColumnNotFound, "scan: %s has no column with id %d", p.Table.QualifiedName(), id)
@@ -217,6 +217,10 @@ func (c *Cursor) retry(err error) error {
 	return nil
 }
 
+// canSwitch reports whether another access can continue the scan. Accesses differ in which rows outside Scan.AnyOf they
+// return, so the count of returned rows is no position in such a scan.
+func (c *Cursor) canSwitch() bool { return c.returned == 0 || len(c.node.Scan.AnyOf) == 0 }
+
 // waste counts a row that was read and cannot be returned now.
 func (c *Cursor) waste() error {
 	if c.wasted++; c.allowance > 0 && c.wasted >= c.allowance {
@@ -243,7 +247,9 @@ func (c *Cursor) Next(frame []datum.Datum) (ok bool, err error) {
 		case c.skip > 0:
 			c.skip--
 		default:
-			c.returned++
+			if c.returned++; !c.canSwitch() {
+				c.waiting, c.allowance = nil, 0
+			}
 			return true, nil
 		}
 	}

@@ -71,7 +71,7 @@ func (c *Cursor) nextByIndex() (bool, error) {
 		return ok, err
 	}
 	// Without an Exact limit the table would have to be sorted completely.
-	if len(c.order) > 0 && c.node.Scan.Exact && c.wasted > c.returned {
+	if len(c.order) > 0 && c.node.Scan.Exact && c.wasted > c.returned && c.canSwitch() {
 		if err := c.checkWidth(c.entries.count); err != nil {
 			return false, err
 		}

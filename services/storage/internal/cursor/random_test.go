@@ -12,6 +12,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
@@ -157,7 +158,7 @@ func (g *generator) column(x *catalog.Index, position int) uint32 {
 }
 
 func (g *generator) terms(x *catalog.Index, from, n int) (terms []tree.Term) {
-	ops := []tree.ExprOp{tree.Eq, tree.Eq, tree.Eq, tree.In, tree.In, tree.Lt, tree.Le, tree.Gt, tree.Ge}
+	ops := []tree.ExprOp{tree.Eq, tree.Eq, tree.Eq, tree.In, tree.In, tree.Lt, tree.Le, tree.Gt, tree.Ge, tree.IsNull, tree.IsNull}
 	for i := range n {
 		terms = append(terms, tree.Term{Column: g.column(x, max(from+i-g.IntN(5)/4, 0)), Op: ops[g.IntN(len(ops))]})
 	}
@@ -206,6 +207,8 @@ func (g *generator) values(terms []tree.Term) []datum.Datum {
 				list = append(list, g.operand(term.Column))
 			}
 			values[i] = datum.List(list...)
+		} else if term.Op == tree.IsNull {
+			values[i] = datum.Bool(true)
 		}
 	}
 	return values
@@ -235,6 +238,8 @@ func (g *generator) condition() *exprv1.Expr {
 		return predicate.Call("is null", predicate.Column(uint32(1+g.IntN(columnCount))))
 	case 3:
 		return predicate.Call("=", predicate.Call("%", predicate.Column(id), predicate.Literal(datum.Int(97))), literal(number))
+	case 4: // reads no column
+		return predicate.Literal(datum.Bool(g.IntN(2) == 0))
 	}
 	return nil
 }
@@ -258,6 +263,8 @@ func (r *modelRow) satisfies(terms []tree.Term, values []datum.Datum) bool {
 		if !slices.ContainsFunc(list, func(d datum.Datum) bool {
 			order, ok := datum.Compare(r.Column(term.Column), d)
 			switch term.Op {
+			case tree.IsNull:
+				return r.Column(term.Column).IsNull()
 			case tree.Lt, tree.Gt:
 				return ok && order != 0 && (order < 0) == (term.Op == tree.Lt)
 			case tree.Le, tree.Ge:
@@ -381,7 +388,13 @@ func (g *generator) change(node *readtest.Node, rounds int, flushes bool) (rows 
 
 // TestCursorsAgreeWithBruteForce uses each cursor for several executions and seeks, while rows are written and flushed.
 func TestCursorsAgreeWithBruteForce(t *testing.T) {
+	// In seed 19, a scan with alternatives uses up its allowance after it has returned rows.
+	list := []uint64{19}
 	for seed := range uint64(*seeds) {
+		list = append(list, seed)
+	}
+	slices.Sort(list)
+	for _, seed := range slices.Compact(list) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			size, scans := 300, 150
 			if seed%5 == 4 { // enough rows for accesses to give up
@@ -429,6 +442,38 @@ func (g *generator) execute(t *testing.T, view *cursor.View, c rowexec.Cursor, n
 		}
 		if problem := differs(read(t, c, len(n.Slots), limit), bruteForce(t, rows, n.Scan, req, condition), n.Scan, req); problem != "" {
 			t.Fatalf("%s\nkey %v, indexes %+v\nscan %+v\nrequest %+v\ncondition %v", problem, g.table.Key(), g.table.Indexes, *n.Scan, *req, target.Condition)
+		}
+	}
+}
+
+// A list with one element is a single value, so a second list could split its run of ties into several spans.
+func TestTiesAscendUnderTwoLists(t *testing.T) {
+	g := newGenerator(1, 300)
+	g.table.Indexes = []catalog.Index{{ID: 100, Columns: []catalog.IndexColumn{{ID: number}}}}
+	node := readtest.Open(t, g.table)
+	rows := g.change(node, 2, false)
+	s := &tree.Scan{Columns: []uint32{room, id}, Terms: []tree.Term{{Column: number, Op: tree.In}, {Column: room, Op: tree.In}},
+		Order: []tree.ColumnOrder{{Column: number, Descending: true, NullsFirst: true}}, Exact: true}
+	req := &rowexec.Request{Terms: []datum.Datum{datum.List(datum.Int(1)), datum.List(datum.Text("a"), datum.Text("b"))}, Rows: 100}
+	view := cursor.NewView(node, node.Cold, nil, 1)
+	view.Partitions[0].Target = cursor.Target{Table: g.table, Owner: readtest.User}
+	c := view.NewCursor(&tree.Node{Op: tree.TableScan, Scan: s, Slots: []tree.Slot{0, 1}, Limit: &tree.Expr{}})
+	defer func() { check(t, cmp.Or(c.Close(), view.Close())) }()
+	check(t, view.Open(t.Context(), cursor.Options{}))
+	check(t, c.Seek(&builtin.Env{Context: t.Context()}, req))
+	all, err := predicate.CompileFilter(nil, g.table)
+	check(t, err)
+	if problem := differs(read(t, c, 2, req.Rows), bruteForce(t, rows, s, req, all), s, req); problem != "" {
+		t.Error(problem)
+	}
+}
+
+// A stream cannot fall back after its header, so a plan must be refused when it is compiled.
+func TestUnknownOperatorsAreRefusedBeforeTheFirstSeek(t *testing.T) {
+	unknown := []tree.Term{{Column: id, Op: "overlaps"}}
+	for _, s := range []tree.Scan{{Terms: unknown}, {AnyOf: [][]tree.Term{{{Column: id, Op: tree.Eq}}, unknown}}} {
+		if _, err := cursor.NewView(nil, nil, nil, 1).Cursor(&tree.Node{Op: tree.TableScan, Scan: &s}); !dberr.Is(err, dberr.Unsupported) {
+			t.Errorf("scan %+v: got %v, want Unsupported", s, err)
 		}
 	}
 }

@@ -16,6 +16,11 @@ import (
 // pointBytes is charged for each element of a list, and covers its span.
 const pointBytes = 160
 
+// onlyNull are the Points of a column that must be NULL. No other Points contain NULL.
+var onlyNull = []datum.Datum{datum.Null}
+
+func isNull(r *predicate.Range) bool { return len(r.Points) == 1 && r.Points[0].IsNull() }
+
 // ranges say where the values of columns must lie. Points and bounds have the kind and the scale of their column.
 type ranges struct {
 	list []predicate.Range
@@ -47,9 +52,17 @@ func (r *ranges) restrict(c *Cursor, terms []tree.Term, values []datum.Datum) er
 	for i := 0; i < len(terms) && !r.empty; i++ {
 		term := &terms[i]
 		to := r.of(term.Column)
-		if to == nil {
+		switch {
+		case to != nil && isNull(to) != (term.Op == tree.IsNull): // NULL satisfies no comparison
+			r.empty = true
+			continue
+		case to == nil:
 			r.list = append(r.list, predicate.Range{Column: term.Column})
 			to = &r.list[len(r.list)-1]
+		}
+		if term.Op == tree.IsNull {
+			to.Points, r.empty = onlyNull, neverNull(c.table, term.Column)
+			continue
 		}
 		if term.Op != tree.Eq && term.Op != tree.In {
 			r.cut(c.table, to, term.Op, values[i])
@@ -65,6 +78,12 @@ func (r *ranges) restrict(c *Cursor, terms []tree.Term, values []datum.Datum) er
 		r.empty = len(to.Points) == 0
 	}
 	return nil
+}
+
+// neverNull reports whether a column is one of those for which keys have no encoding of NULL.
+func neverNull(t *catalog.Table, column uint32) bool {
+	c, ok := t.ColumnByID(column)
+	return column == catalog.SeqColumnID || ok && c.PrimaryKey
 }
 
 func (r *ranges) addList(c *Cursor, to *predicate.Range, list datum.Datum) error {
@@ -153,11 +172,11 @@ func within(r *predicate.Range, d datum.Datum) bool {
 	return true
 }
 
-// contains reports whether a value is in a range. NULL is in none.
+// contains reports whether a value is in a range.
 func contains(r *predicate.Range, d datum.Datum) bool {
 	switch {
-	case d.IsNull():
-		return false
+	case d.IsNull() || isNull(r):
+		return d.IsNull() && isNull(r)
 	case r.Points == nil:
 		return within(r, d)
 	case len(r.Points) == 1:
@@ -170,8 +189,8 @@ func contains(r *predicate.Range, d datum.Datum) bool {
 // exclude reports whether the statistics of some rows prove that none of them matches.
 func (r *ranges) exclude(t *catalog.Table, between cold.Between) bool {
 	for i := range r.list {
-		least, greatest, ok := between(r.list[i].Column)
-		if ok && Comparable(t, r.list[i].Column, least) && !r.list[i].Meets(least, greatest) {
+		least, greatest, ok := between(r.list[i].Column) // these say nothing of NULL
+		if ok && !isNull(&r.list[i]) && Comparable(t, r.list[i].Column, least) && !r.list[i].Meets(least, greatest) {
 			return true
 		}
 	}
