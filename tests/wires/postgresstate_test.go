@@ -125,6 +125,7 @@ func TestPostgresSessionFunctions(t *testing.T) {
 	check(t, c, `
 		SELECT set_config('app.a', 'one', false), PG_CATALOG.Set_Config('app.b', upper('t' || 'wo'), false) -> one TWO, SELECT 1 I
 		SELECT current_setting('app.a') || set_config('app.a', 'new', false) || current_setting('app.a') -> onenewnew, SELECT 1 I
+		SET app.b = 5s; SHOW app.b -> SET; 5s, SHOW I
 		SELECT set_config('app.c', 'brief', true) -> brief, SELECT 1 I
 		SELECT set_config('app.c', 'local', true); SELECT current_setting('app.c') -> local, SELECT 1; local, SELECT 1 I
 		SELECT set_config('app.a', 'lost', false), 1 / 0 -> 22012 I

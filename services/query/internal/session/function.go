@@ -27,7 +27,8 @@ type function struct {
 }
 
 var functions = withAdvisoryLocks(map[string]*function{
-	"set_config":      {signatures: [][]uint32{{catalog.OIDText, catalog.OIDText, catalog.OIDBool}}, transactionScoped: true, call: setConfig},
+	// PostgreSQL's is_local is BOOLEAN. Released versions describe it as TEXT, and drivers encode by that type.
+	"set_config":      {signatures: [][]uint32{{catalog.OIDText, catalog.OIDText, catalog.OIDText}}, transactionScoped: true, call: setConfig},
 	"current_setting": {signatures: [][]uint32{{catalog.OIDText}, {catalog.OIDText, catalog.OIDBool}}, readsOnly: true, call: currentSetting},
 })
 
@@ -45,7 +46,11 @@ func setConfig(s *step, args []*string) (*queryv1.Param, error) {
 	switch {
 	case err != nil:
 	case args[1] == nil:
-		err = s.reset(name, local)
+		if err = s.reset(name, local); err == nil {
+			if _, ok := s.lookup(name); !ok { // As in PostgreSQL, the client's own setting becomes empty.
+				err = s.set(name, "", local)
+			}
+		}
 	default:
 		err = s.set(name, *args[1], local)
 	}

@@ -22,6 +22,11 @@ import (
 func (s *Service) Prepare(ctx context.Context, req *queryv1.PrepareRequest) (*queryv1.PrepareResponse, error) {
 	sql := req.GetStatement().GetSql()
 	parts, err := outline(sql)
+	if err != nil {
+		if released, _ := s.parse(sql); released != nil { // The lexer refuses SET search_path = $user.
+			parts, err = outline(respell(sql))
+		}
+	}
 	switch {
 	case err != nil:
 		return nil, err

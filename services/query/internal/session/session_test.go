@@ -298,7 +298,7 @@ func TestStateIsBounded(t *testing.T) {
 
 // FuzzStatement: no text causes a fault or an internal error, inside or outside a transaction.
 func FuzzStatement(f *testing.F) {
-	for line := range strings.SplitSeq(conversation, "\n") {
+	for line := range strings.SplitSeq(conversation+releasedConversation, "\n") {
 		sql, _, _ := strings.Cut(line, " -> ")
 		f.Add(sql)
 	}

@@ -47,8 +47,9 @@ func setStatement(n *pg.VariableSetStmt) (*statement, error) {
 	out.run = func(s *step) error {
 		if local && s.state.GetTransaction() == nil {
 			s.warn("25P01", "SET LOCAL can only be used in transaction blocks")
-			s.open(true) // The value is still checked.
-			defer func() { s.state = committed(s.state) }()
+			if name != "role" && name != "session_authorization" { // Those only check that the account stays.
+				return nil
+			}
 		}
 		return change(s)
 	}
@@ -90,10 +91,17 @@ func (s *step) set(name, value string, local bool) error {
 	if err != nil {
 		return err
 	}
-	if known.read == nil {
+	isDefault := strings.EqualFold(value, "default") // Released versions accept it in quotes too.
+	if known.read == nil && !isDefault {
 		return s.keep(name, value)
 	}
+	if known.read == nil {
+		return nil
+	}
 	if value, err = known.read(value); err != nil {
+		if isDefault {
+			return s.reset(name, local)
+		}
 		return dberr.New(dberr.CodeOf(err), "%s: %w", name, err)
 	}
 	switch {

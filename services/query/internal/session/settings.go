@@ -179,8 +179,8 @@ var durationUnits = []struct {
 	of   time.Duration
 }{{"d", 24 * time.Hour}, {"h", time.Hour}, {"min", time.Minute}, {"s", time.Second}, {"ms", time.Millisecond}}
 
-// durationMax is PostgreSQL's limit for a timeout, about 24 days.
-const durationMax = math.MaxInt32 * time.Millisecond
+// durationMax is about 292 years. PostgreSQL's limit is 24 days, but released versions accept more.
+const durationMax time.Duration = math.MaxInt64
 
 func parseDuration(v string) (time.Duration, error) {
 	trimmed := strings.TrimSpace(v)
@@ -192,7 +192,7 @@ func parseDuration(v string) (time.Duration, error) {
 			return time.Duration(n) * u.of, nil
 		}
 	}
-	return 0, invalid(v, "500, '2s' and '1min' are valid, up to 24 days")
+	return 0, invalid(v, "500, '2s' and '1min' are valid")
 }
 
 func readDuration(v string) (string, error) {

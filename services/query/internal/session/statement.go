@@ -57,15 +57,24 @@ func (s *Service) parse(sql string) (*statement, error) {
 	if known, ok := s.statements.Get(sql); ok {
 		return known, nil
 	}
-	tree, err := sqlfront.ParseSession(sql, s.cfg.Limits)
-	if tree == nil || err != nil {
-		return nil, err
+	parsed, err := s.parseStrictly(sql)
+	if err != nil && !dberr.Is(err, dberr.LimitExceeded) {
+		if released, _ := s.parseStrictly(respell(sql)); released != nil { // Otherwise the first error stands.
+			parsed, err = released, nil
+		}
 	}
-	parsed, err := classify(tree)
 	if parsed != nil && len(sql) <= cachedBytesMax {
 		s.statements.Add(sql, parsed)
 	}
 	return parsed, err
+}
+
+func (s *Service) parseStrictly(sql string) (*statement, error) {
+	tree, err := sqlfront.ParseSession(sql, s.cfg.Limits)
+	if tree == nil || err != nil {
+		return nil, err
+	}
+	return classify(tree)
 }
 
 func classify(tree *sqlfront.SessionTree) (*statement, error) {
