@@ -59,7 +59,7 @@ type Config struct {
 	ResultBytesMax       int             `toml:"result_bytes_max" doc:"maximum bytes that one request returns unless it is streamed; a larger result is an error"`
 	StatementsMax        int             `toml:"statements_max" doc:"maximum number of requests that run concurrently"`
 	StatementsWaitingMax int             `toml:"statements_waiting_max" doc:"maximum number of queued requests; further requests are rejected"`
-	StalledResultsMax    int             `toml:"stalled_results_max" doc:"maximum number of streamed results whose clients have stopped reading; beyond it, the oldest one of the account that has the most fails; keep it below engine_connections"`
+	StalledResultsMax    int             `toml:"stalled_results_max" doc:"maximum number of streamed results that wait for slow clients without counting against statements_max; further ones count against it"`
 	SQLBytesMax          int             `toml:"sql_bytes_max" doc:"maximum bytes of SQL text in one request"`
 	Engine               string          `toml:"engine" doc:"engine that runs queries: auto, or for diagnosis rows (the row executor only) or duckdb (DuckDB for every part of a plan that it can compute)"`
 	StatementMemoryBytes int64           `toml:"statement_memory_bytes" doc:"memory that one statement may use on a query node for sorting, hashing and computed values; one account may use twice as much, and all accounts four times as much"`
@@ -105,7 +105,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.StatementMemoryBytes = cmp.Or(c.StatementMemoryBytes, defaultStatementMemoryBytes)
 	c.EngineThreads = cmp.Or(c.EngineThreads, defaultEngineThreads)
 	c.EngineConnections = cmp.Or(c.EngineConnections, defaultEngineConnections)
-	c.StalledResultsMax = cmp.Or(c.StalledResultsMax, max(1, c.EngineConnections*3/4)) // A stalled result may hold one of them.
+	c.StalledResultsMax = cmp.Or(c.StalledResultsMax, c.StatementsMax)
 	if c.Now == nil {
 		c.Now = time.Now
 	}

@@ -166,7 +166,7 @@ func (q *Query) executorOn(view *catalogview.View, p *parts) (*statement.Executo
 		Cluster: clusterv1.NewClusterServiceClient(q.router.Catalog()), Own: q.own, NodeID: uint32(q.cfg.NodeID),
 		Settings: q.cfg.Settings, Audit: q.audit, More: pg.Tables()})
 	runner, err := exec.New(exec.Config{Catalog: view, Systems: tables, Engine: q.engine, Storage: p.client, Session: pg.Functions, Logger: q.cfg.Logger, Audit: q.audit,
-		Memory: p.memory, Long: q.long, Force: exec.Force(q.cfg.Engine)})
+		Memory: p.memory, Long: q.long, Force: exec.Force(q.cfg.Engine), EngineConnections: q.cfg.EngineConnections})
 	if err != nil {
 		return nil, nil, err
 	}

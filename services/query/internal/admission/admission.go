@@ -16,14 +16,15 @@ type Gate struct {
 	slots    chan struct{}
 	places   int64 // running and waiting together
 	occupied atomic.Int64
-	stalled  stalledStreams
+	// stalled has a token for each stream that has given its slot back (stream.go).
+	stalled chan struct{}
 	// release is leave as a value, made once so that Enter allocates nothing.
 	release func()
 }
 
 // New makes a gate for running holders and as many waiting ones as given. Beside them, stalled streams may wait for their clients.
 func New(running, waiting, stalled int) *Gate {
-	g := &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting), stalled: stalledStreams{most: stalled}}
+	g := &Gate{slots: make(chan struct{}, running), places: int64(running) + int64(waiting), stalled: make(chan struct{}, stalled)}
 	g.release = g.leave
 	return g
 }

@@ -72,6 +72,8 @@ type Config struct {
 	// Memory limits the plans that run in the query role, and Long schedules them. Both may be nil.
 	Memory *budget.Pool
 	Long   *longwork.Queue
+	// EngineConnections is the number of connections of Engine. If it is zero, slow clients may hold all of them.
+	EngineConnections int
 	// Force overrides the choice of an engine.
 	Force Force
 }
@@ -93,6 +95,7 @@ type Runner struct {
 	Policies *rowpolicy.Rules
 	prepared *lru.Cache[preparedKey, *prepared]
 	alloc    memory.Allocator
+	held     *heldConnections
 }
 
 // New makes a runner.
@@ -108,7 +111,8 @@ func New(cfg Config) (*Runner, error) {
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "make the cache of plans: %w", err)
 	}
-	return &Runner{Config: cfg, Policies: policies, prepared: plans, alloc: memory.DefaultAllocator}, nil
+	return &Runner{Config: cfg, Policies: policies, prepared: plans, alloc: memory.DefaultAllocator,
+		held: newHeldConnections(cfg.EngineConnections)}, nil
 }
 
 // Select runs a SELECT. Each of its scans reads when the engine gets to it; see SelectWhole.

@@ -72,16 +72,38 @@ func (c *externalCursor) query(statement engine.Statement) error {
 	if err := x.engineRows.readAhead(math.MaxInt); err != nil {
 		return err
 	}
-	rows, err := x.runner.Engine.Query(c.env.Context, statement)
-	if err != nil {
+	if err := c.start(statement, nil); err != nil || x.engineRows.rows == nil {
 		return err
 	}
-	x.engineRows = &engineRows{rows: rows, env: c.env}
-	c.source = x.engineRows
-	if err = x.engineRows.readAhead(readAheadBytes); x.engineRows.rows != nil {
+	if held, account := x.runner.held, statement.User; held != nil && x.env.Streamed { // The client sets the pace (held.go).
+		release := func() { held.release(account) }
+		if held.try(account) == nil {
+			x.engineRows.finished = release
+		} else {
+			c.stop() // No row was returned yet, so the subtree can wait without a connection and run again.
+			if err := held.wait(c.env.Context, account); err != nil {
+				return err
+			}
+			if err := c.start(statement, release); err != nil {
+				return err
+			}
+		}
+	}
+	if rows := x.engineRows.rows; rows != nil {
 		rows.Park()
 	}
-	return err
+	return nil
+}
+
+// start runs a statement and reads ahead. finished, unless nil, is called when its connection is free again.
+func (c *externalCursor) start(statement engine.Statement, finished func()) (err error) {
+	result := &engineRows{env: c.env, finished: finished}
+	if result.rows, err = c.x.runner.Engine.Query(c.env.Context, statement); err != nil {
+		result.disconnect()
+		return err
+	}
+	c.x.engineRows, c.source = result, result
+	return result.readAhead(readAheadBytes)
 }
 
 func (c *externalCursor) scan(t engine.Table) error {
@@ -143,6 +165,8 @@ type engineRows struct {
 	env     *builtin.Env
 	batches []arrow.RecordBatch
 	charged int
+	// finished, unless nil, is called when the connection has been given back.
+	finished func()
 }
 
 // readAhead reads until the result ends or the batches reach a size. It does nothing for nil.
@@ -166,10 +190,20 @@ func (e *engineRows) readAhead(bytes int) error {
 func (e *engineRows) fetch(ctx context.Context) (arrow.RecordBatch, error) {
 	batch, err := e.rows.Next(ctx)
 	if errors.Is(err, io.EOF) {
-		e.rows.Release()
-		e.rows, err = nil, nil
+		e.disconnect()
+		err = nil
 	}
 	return batch, err
+}
+
+func (e *engineRows) disconnect() {
+	if e.rows != nil {
+		e.rows.Release()
+	}
+	if e.finished != nil {
+		e.finished()
+	}
+	e.rows, e.finished = nil, nil
 }
 
 func (e *engineRows) Next(ctx context.Context) (batch arrow.RecordBatch, err error) {
@@ -189,9 +223,7 @@ func (e *engineRows) Release() {
 	for _, batch := range e.batches {
 		batch.Release()
 	}
-	if e.rows != nil {
-		e.rows.Release()
-	}
+	e.disconnect()
 	e.env.Budget.Release(e.charged)
 	*e = engineRows{}
 }

@@ -54,11 +54,11 @@ func notOne(statements int) error {
 		With(dberr.FieldStatements, strconv.Itoa(statements))
 }
 
-// Stream runs a ticket's statement and sends every row. A client that stops reading is cut off by the statement timeout, or earlier if too many others
-// have stopped (admission.Stream), as the engine's memory and the snapshot it reads are held as long. An export has no timeout: the gateway, which alone sends
+// Stream runs a ticket's statement and sends every row. A client that stops reading is cut off by the statement timeout,
+// as the engine's memory and the snapshot it reads are held as long. An export has no timeout: the gateway, which alone sends
 // its ticket, cuts off clients that stall.
 func (e *Executor) Stream(ctx context.Context, t *queryv1.StatementTicket, to Sender) error {
-	return e.Gate.Stream(ctx, t.GetIdentity().GetUserId(), func(ctx context.Context, stream *admission.Stream) error {
+	return e.Gate.Stream(ctx, func(ctx context.Context, stream *admission.Stream) error {
 		began := e.Now()
 		if !t.GetUnhurried() {
 			var cancel context.CancelFunc
