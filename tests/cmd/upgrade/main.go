@@ -50,7 +50,8 @@ var cheapPasswords = []string{"KALAMDB_QUERY_PASSWORD_COST=4"}
 // documented is the order in which an operator upgrades: who is asked before who asks.
 var documented = []string{"storage", "query", "live", "gateway"}
 
-// reverse is the order that also has to work: who asks first.
+// reverse is the order that also has to work: who asks first. The PostgreSQL protocol is an exception, because its
+// logins need a query node with SessionService (docs/operations/upgrade.md).
 var reverse = []string{"gateway", "live", "query", "storage"}
 
 func run(ctx context.Context, o options) (err error) {

@@ -382,3 +382,18 @@ func FuzzCopy(f *testing.F) {
 		}
 	})
 }
+
+// olderNodes answers as the query pool does while no query node has SessionService.
+type olderNodes struct{ grpc.ClientConnInterface }
+
+func (olderNodes) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	return dberr.New(dberr.Unavailable, "the query node runs an earlier version")
+}
+
+func TestLoginBeforeTheQueryNodesAreUpgraded(t *testing.T) {
+	s := serve(t, 1, func(c *Config) { c.Query = olderNodes{c.Query} })
+	_, err := pgconn.Connect(t.Context(), "postgres://ann:ann%20secret@"+s.Addrs()[0].String()+"/ann?sslmode=disable")
+	if got := fmt.Sprint(err); !strings.Contains(got, "57P03") || !strings.Contains(got, "earlier version") {
+		t.Errorf("%s, want cannot_connect_now with its reason", got)
+	}
+}
