@@ -67,7 +67,8 @@ func respellSet(m []string) string {
 	case "names":
 		name = "client_encoding"
 	}
-	if _, err := declared(name); err != nil || parameter.MatchString(value) || strings.ContainsAny(quotedOrComment.ReplaceAllString(value, ""), `'"`) {
+	known, err := declared(name)
+	if err != nil || parameter.MatchString(value) || strings.ContainsAny(quotedOrComment.ReplaceAllString(value, ""), `'"`) {
 		return ""
 	}
 	switch quote := value[:1]; {
@@ -77,6 +78,15 @@ func respellSet(m []string) string {
 		return "SET " + m[1] + `"` + name + `" TO DEFAULT`
 	case name != searchPath && (quote == `'` || quote == `"`) && len(value) > 1 && strings.HasSuffix(value, quote):
 		value = strings.ReplaceAll(value[1:len(value)-1], quote+quote, quote)
+	}
+	// A statement that would fail anyway keeps PostgreSQL's syntax error. No fixed setting has a space in its value.
+	if known.read == nil && strings.Contains(value, " ") {
+		return ""
+	}
+	if known.read != nil {
+		if _, err := known.read(value); err != nil {
+			return ""
+		}
 	}
 	return "SET " + m[1] + `"` + name + `" TO '` + strings.ReplaceAll(value, "'", "''") + "'"
 }

@@ -17,7 +17,7 @@ const releasedConversation = `
 	SHOW statement_timeout -> SHOW 0
 	SET statement_timeout = '365d' -> SET
 	SELECT set_config('statement_timeout', 'default', false) -> SELECT 1 0
-	SET statement_timeout = 5parsecs -> 22023
+	SET statement_timeout = 5parsecs -> 42601
 	SET application_name = My-App/1.0 -> SET
 	SHOW application_name -> SHOW My-App/1.0
 	SET application_name 'it''s; -- all' -> SET
