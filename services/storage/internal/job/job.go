@@ -26,6 +26,7 @@ type Catalog interface {
 	// JobsMoved gets a token when one was made or has moved.
 	JobsMoved() <-chan struct{}
 	Table(id uint32) (*catalog.Table, bool)
+	Tables() []*catalog.Table
 	Cluster() (id string, shards uint32)
 	Version() uint64
 }

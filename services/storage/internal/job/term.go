@@ -40,6 +40,7 @@ type attempt struct {
 
 func (t *term) run(ctx context.Context) {
 	defer t.work.Wait() // ctx ends them
+	t.work.Go(func() { t.adoptBackfills(ctx) })
 	for {
 		var again <-chan time.Time
 		if wait := t.round(ctx); wait > 0 {
