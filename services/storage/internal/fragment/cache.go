@@ -6,6 +6,8 @@ import (
 	"container/list"
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
@@ -17,6 +19,9 @@ const (
 	executionBytes = 32 << 10
 	// idleMax bounds the idle executions of one plan. Short plans rarely wait, so few run at a time.
 	idleMax = 16
+	// idlePolicyBytesMax bounds the encoded policies of an idle execution. It keeps them, and their compiled form, without
+	// being charged for them.
+	idlePolicyBytesMax = 4 << 10
 )
 
 // compiled is a plan that is ready to run.
@@ -69,8 +74,17 @@ func (c *cache) add(p *compiled) {
 	c.grow(p.unitBytes)
 }
 
-// put keeps an execution for the next request.
+// put keeps an execution for the next request, unless its policies are large.
 func (c *cache) put(x *execution) {
+	policyBytes := 0
+	for i := range x.view.Partitions {
+		if policy := x.view.Partitions[i].Condition; policy != nil {
+			policyBytes += proto.Size(policy)
+		}
+	}
+	if policyBytes > idlePolicyBytesMax {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := x.compiled; p.element != nil && len(p.idle) < idleMax {

@@ -262,3 +262,16 @@ func TestThePlanCacheIsBounded(t *testing.T) {
 		t.Error("the cache is not empty after Forget")
 	}
 }
+
+func TestAnExecutionWithALargePolicyIsNotKept(t *testing.T) {
+	c := newChat(t, 1, false)
+	s, req := c.server(t, fragment.Config{}), c.request(t, byKey, 1)
+	sizeAfter := func(literalBytes int) float64 {
+		req.Tables[0].Policy = predicate.Call("<", predicate.Column(text), predicate.Literal(datum.Text(strings.Repeat("z", literalBytes))))
+		run(t, s, req)
+		return gauge(t, s, cacheGauge)
+	}
+	if small, large := sizeAfter(10), sizeAfter(100<<10); large >= small {
+		t.Errorf("the cache has %v bytes after a small policy and %v after a large one; want the execution dropped", small, large)
+	}
+}
