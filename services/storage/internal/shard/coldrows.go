@@ -77,7 +77,7 @@ func (c *coldRows) list(p keyPartition, changes uint64) ([]manifest.Entry, error
 		return entries, nil
 	}
 	entries, err := manifest.Read(c.db, c.shard, p.table, p.user)
-	if err == nil {
+	if err == nil && c.changes.n.Load() == changes { // scans take a cached list as exact for its count
 		c.readers.Lists.KeepList(of, changes, entries)
 	}
 	return entries, err
