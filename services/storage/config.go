@@ -237,30 +237,38 @@ func (c Config) withDefaults() (Config, error) {
 			return c, dberr.New(dberr.InvalidArgument, "storage.user_retention = %q: it must be a duration of at least 0s, such as 720h", c.UserRetention)
 		}
 	}
-	if c.FlushWorkers < 1 || c.FlushCheckInterval < 0 || c.ForgetInterval < 0 || c.SegmentCacheBytes < 0 {
-		return c, dberr.New(dberr.InvalidArgument, "storage.flush_workers = %d, flush_check_interval = %s, forget_interval = %s, segment_cache_bytes = %d: none may be negative",
-			c.FlushWorkers, time.Duration(c.FlushCheckInterval), time.Duration(c.ForgetInterval), c.SegmentCacheBytes)
-	}
-	if c.RemoteCacheBytes < 0 || c.AuditRetention < 0 || c.TopicVisibility < 0 {
-		return c, dberr.New(dberr.InvalidArgument, "storage.remote_cache_bytes = %d, audit_retention = %s, topic_visibility_timeout = %s: none may be negative", c.RemoteCacheBytes,
-			time.Duration(c.AuditRetention), time.Duration(c.TopicVisibility))
-	}
-	if c.SegmentRows < 1 || c.SegmentRows > segment.RowsMax {
-		return c, dberr.New(dberr.InvalidArgument, "storage.segment_rows = %d: it must be 1 to %d", c.SegmentRows, segment.RowsMax)
-	}
-	if c.NodeID > nodeMax {
-		return c, dberr.New(dberr.InvalidArgument, "node id %d is above %d", c.NodeID, nodeMax)
-	}
-	if len(c.Join) > 0 && c.NodeID == 0 {
-		return c, dberr.New(dberr.InvalidArgument, "a storage node that joins others (cluster.join) needs a node id of its own, 1 to %d (cluster.node_id)", nodeMax)
-	}
-	for _, p := range c.BackupPaths {
-		if !filepath.IsAbs(p) {
-			return c, dberr.New(dberr.InvalidArgument, "storage.backup_paths: %q is not absolute", p)
-		}
+	if err := c.checkRanges(); err != nil {
+		return c, err
 	}
 	err := c.readMasterKeys()
 	return c, err
+}
+
+// checkRanges refuses settings whose values are impossible.
+func (c *Config) checkRanges() error {
+	if c.FlushWorkers < 1 || c.FlushCheckInterval < 0 || c.ForgetInterval < 0 || c.SegmentCacheBytes < 0 {
+		return dberr.New(dberr.InvalidArgument, "storage.flush_workers = %d, flush_check_interval = %s, forget_interval = %s, segment_cache_bytes = %d: none may be negative",
+			c.FlushWorkers, time.Duration(c.FlushCheckInterval), time.Duration(c.ForgetInterval), c.SegmentCacheBytes)
+	}
+	if c.RemoteCacheBytes < 0 || c.AuditRetention < 0 || c.TopicVisibility < 0 {
+		return dberr.New(dberr.InvalidArgument, "storage.remote_cache_bytes = %d, audit_retention = %s, topic_visibility_timeout = %s: none may be negative", c.RemoteCacheBytes,
+			time.Duration(c.AuditRetention), time.Duration(c.TopicVisibility))
+	}
+	if c.SegmentRows < 1 || c.SegmentRows > segment.RowsMax {
+		return dberr.New(dberr.InvalidArgument, "storage.segment_rows = %d: it must be 1 to %d", c.SegmentRows, segment.RowsMax)
+	}
+	if c.NodeID > nodeMax {
+		return dberr.New(dberr.InvalidArgument, "node id %d is above %d", c.NodeID, nodeMax)
+	}
+	if len(c.Join) > 0 && c.NodeID == 0 {
+		return dberr.New(dberr.InvalidArgument, "a storage node that joins others (cluster.join) needs a node id of its own, 1 to %d (cluster.node_id)", nodeMax)
+	}
+	for _, p := range c.BackupPaths {
+		if !filepath.IsAbs(p) {
+			return dberr.New(dberr.InvalidArgument, "storage.backup_paths: %q is not absolute", p)
+		}
+	}
+	return nil
 }
 
 func (c *Config) readMasterKeys() (err error) {
