@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/faultpoint"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
@@ -118,4 +120,42 @@ func (c *cluster) fewest() int {
 		n = min(n, len(m.node.replicas.All()))
 	}
 	return n
+}
+
+// A node may scrub without applying the Erase entry, as after a snapshot or when its replica has moved away. Caches that
+// are filled after the entry stand for that case.
+func TestScrubbingAUserEmptiesTheReadCaches(t *testing.T) {
+	r := start(t, Config{Dir: t.TempDir(), Shards: 1})
+	r.apply(&catalogv1.Command{Command: &catalogv1.Command_CreateUser{CreateUser: &catalogv1.CreateUser{
+		User: &catalogv1.User{UserId: "ann", AuthType: "internal"}}}})
+	messages := r.createTable("messages", catalog.UserTable)
+	r.insert(messages, "ann", 1)
+	r.insert(messages, "bob", 1)
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(r.node.reads.Metrics()...)
+	held := func() (bytes float64) {
+		families, err := registry.Gather()
+		if err != nil {
+			t.Error(err)
+		}
+		for _, f := range families {
+			bytes += f.GetMetric()[0].GetGauge().GetValue()
+		}
+		return bytes
+	}
+	req := r.joinOnID("bob", messages, messages)
+	faultpoint.Set("scrub/rows", func() error {
+		if _, err := r.node.reads.RunPlan(t.Context(), req); err != nil || held() == 0 {
+			t.Errorf("the plan did not fill the caches: %v", err)
+		}
+		return nil
+	})
+	defer faultpoint.Set("scrub/rows", nil)
+	r.beginErase("ann")
+	if j := endOf(t, r.node, erasureJob); j.GetStatus() != catalogv1.JobStatus_JOB_STATUS_COMPLETED {
+		t.Fatalf("%v", j)
+	}
+	if bytes := held(); bytes != 0 {
+		t.Errorf("the caches hold %v bytes after the erasure", bytes)
+	}
 }

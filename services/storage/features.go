@@ -109,7 +109,8 @@ func (s *Storage) forErasing() erasure.Node {
 	n := erasure.Node{ServerID: s.member.ServerID, Catalog: s.catalog, Apply: s.commands.Apply, LeadsCatalog: s.leadsCatalog, ConfirmCatalog: s.peers.ConfirmCatalog,
 		ShardLeader: s.peers.ShardLeader, Server: s.peers.Server, Replicas: s.replicas,
 		Hot: &s.hotFiles, RaftLog: s.raftLog, Files: s.segments.Files, Cold: s.cold, Storages: s.storages, FS: s.dir.FS, Spool: s.dir.Join("spool"),
-		DestroyKeys: s.backups.DestroyKeys, UserRetention: s.cfg.userRetention, Now: s.cfg.Now, Logger: s.cfg.Logger}
+		DestroyKeys: s.backups.DestroyKeys, UserRetention: s.cfg.userRetention, Now: s.cfg.Now, Logger: s.cfg.Logger,
+		ForgetReads: func() { s.reads.Forget() }}
 	if !s.dir.Temporary { // where the catalog is not on the disk, the log is all there is of it after a restart
 		n.CutCatalogLog = func(ctx context.Context, index uint64) (uint64, error) { return s.catalogGroup.Group().Cut(ctx, index) }
 	}

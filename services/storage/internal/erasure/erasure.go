@@ -51,6 +51,8 @@ type Node struct {
 	Files    *cold.Files
 	Cold     *cold.Readers
 	Storages *storages.Storages
+	// ForgetReads empties the caches of rows and of query plans.
+	ForgetReads func()
 	// Spool is where snapshots are that are on their way to this node.
 	FS    vfs.FS
 	Spool string

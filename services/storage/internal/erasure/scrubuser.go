@@ -136,7 +136,12 @@ func (w *scrubber) cleanRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return w.node.Hot.Clean(ctx, spans)
+	if err := w.node.Hot.Clean(ctx, spans); err != nil {
+		return err
+	}
+	// This node may never have applied Erase: it may have got a snapshot instead, or have lost its replica before.
+	w.node.ForgetReads()
+	return nil
 }
 
 // spans are where the user's keys were: in every table there is, and, as it may not have been compacted since, in every one there was.
