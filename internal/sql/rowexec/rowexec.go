@@ -6,6 +6,7 @@ package rowexec
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -27,12 +28,13 @@ type operator interface {
 type Execution struct {
 	eval.Compiler
 
-	source  Source
-	root    operator
-	output  []eval.Func
-	row     []datum.Datum
-	result  *builtin.Call
-	cursors []Cursor
+	source   Source
+	root     operator
+	output   []eval.Func
+	row      []datum.Datum
+	result   *builtin.Call
+	cursors  []Cursor
+	rowsRead []uint64
 	// shared are the rows of the With and Recursive operators, by their Store.
 	shared map[tree.Slot]*sharedRows
 	// generation is the last value that was written to a Store slot.
@@ -47,6 +49,7 @@ func New(p *tree.Plan, source Source) (*Execution, error) {
 	x := &Execution{source: source, shared: map[tree.Slot]*sharedRows{}, row: make([]datum.Datum, len(p.Output)),
 		converted: make([]*types.Type, len(p.Output))}
 	x.Frame, x.Params, x.Subquery = make([]datum.Datum, p.Slots), make([]datum.Datum, p.Params), x.subquery
+	x.rowsRead = make([]uint64, len(p.Tables))
 	x.result = x.NewCall(nil, types.Record)
 	var err error
 	if x.root, err = x.operator(p.Root); err != nil {
@@ -70,6 +73,7 @@ func (x *Execution) Start(env builtin.Env, params []datum.Datum) error {
 		return dberr.New(dberr.InvalidArgument, "the statement has parameter $%d, but %d were given", len(x.Params), len(params))
 	}
 	copy(x.Params, params)
+	clear(x.rowsRead)
 	return x.root.open()
 }
 
@@ -102,6 +106,9 @@ func (x *Execution) Next() (row []datum.Datum, ok bool, err error) {
 	}
 	return x.row, true, nil
 }
+
+// RowsRead returns the number of rows that the scan of each table has returned since Start.
+func (x *Execution) RowsRead() []uint64 { return slices.Clone(x.rowsRead) }
 
 // Close ends the statement and returns its memory.
 func (x *Execution) Close() (err error) {

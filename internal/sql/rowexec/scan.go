@@ -17,6 +17,8 @@ type scan struct {
 	count   rowCount
 	request Request
 	empty   bool
+	// rows counts the rows of this execution.
+	rows *uint64
 }
 
 // terms are compiled tree.Terms.
@@ -27,9 +29,10 @@ type terms struct {
 }
 
 func (x *Execution) scan(b base, n *tree.Node) (operator, error) {
-	s := &scan{base: b}
+	s := &scan{base: b, rows: new(uint64)}
 	var err error
 	if n.Scan != nil {
+		s.rows = &x.rowsRead[n.Scan.Table]
 		if s.terms, err = x.terms(n.Scan.Terms); err != nil {
 			return nil, err
 		}
@@ -120,5 +123,9 @@ func (s *scan) next() (bool, error) {
 	if err := s.x.Env.Step(); s.empty || err != nil {
 		return false, err
 	}
-	return s.cursor.Next(s.x.Frame)
+	more, err := s.cursor.Next(s.x.Frame)
+	if more {
+		*s.rows++
+	}
+	return more, err
 }

@@ -782,6 +782,7 @@ type ExecuteRequest struct {
 	DeclaredColumns bool `protobuf:"varint,13,opt,name=declared_columns,json=declaredColumns,proto3" json:"declared_columns,omitempty"`
 	// The text is one SELECT whose rows are wanted in this form when they are few (StatementResult.rows). One that is more than a short read is not
 	// run: its result is large, and can be streamed. A node that does not know this field answers with arrow_ipc.
+	// Without any_statement, the PostgreSQL form also applies to the rows of RETURNING, up to 1 MiB.
 	Form *v11.RowForm `protobuf:"bytes,14,opt,name=form,proto3" json:"form,omitempty"`
 	// With a form: the text is any. Statements that are no short reads are run, too, and have their rows in arrow_ipc.
 	AnyStatement bool `protobuf:"varint,15,opt,name=any_statement,json=anyStatement,proto3" json:"any_statement,omitempty"`

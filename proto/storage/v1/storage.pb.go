@@ -2888,7 +2888,9 @@ type PlanRequest struct {
 	// The caller has a faster engine for large inputs, so RunPlan answers `large` as soon as it expects to read many rows.
 	Analytic bool `protobuf:"varint,12,opt,name=analytic,proto3" json:"analytic,omitempty"`
 	// The names of the fields in a stream's schema. Fields without a name here have an empty one.
-	ColumnNames   []string `protobuf:"bytes,13,rep,name=column_names,json=columnNames,proto3" json:"column_names,omitempty"`
+	ColumnNames []string `protobuf:"bytes,13,rep,name=column_names,json=columnNames,proto3" json:"column_names,omitempty"`
+	// Asks RunPlan for ReadResponse.rows_read.
+	CountRows     bool `protobuf:"varint,14,opt,name=count_rows,json=countRows,proto3" json:"count_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3012,6 +3014,13 @@ func (x *PlanRequest) GetColumnNames() []string {
 		return x.ColumnNames
 	}
 	return nil
+}
+
+func (x *PlanRequest) GetCountRows() bool {
+	if x != nil {
+		return x.CountRows
+	}
+	return false
 }
 
 // PlanTable is the partition that one table reference of a plan reads.
@@ -3232,7 +3241,9 @@ type ReadResponse struct {
 	Rows     []byte `protobuf:"bytes,1,opt,name=rows,proto3" json:"rows,omitempty"`
 	RowCount uint64 `protobuf:"varint,2,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
 	// There are too many rows to return or to look at: the fields above are empty.
-	Large         bool `protobuf:"varint,3,opt,name=large,proto3" json:"large,omitempty"`
+	Large bool `protobuf:"varint,3,opt,name=large,proto3" json:"large,omitempty"`
+	// For PlanRequest.count_rows: the number of rows that the scan of each table has returned.
+	RowsRead      []uint64 `protobuf:"varint,4,rep,packed,name=rows_read,json=rowsRead,proto3" json:"rows_read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3286,6 +3297,13 @@ func (x *ReadResponse) GetLarge() bool {
 		return x.Large
 	}
 	return false
+}
+
+func (x *ReadResponse) GetRowsRead() []uint64 {
+	if x != nil {
+		return x.RowsRead
+	}
+	return nil
 }
 
 // RowForm is what rows are written as for the client that reads them.
@@ -7037,7 +7055,7 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x10max_staleness_ms\x18\x10 \x01(\rR\x0emaxStalenessMs\x12\x1b\n" +
 	"\tall_users\x18\x11 \x01(\bR\ballUsers\x12.\n" +
 	"\bcatch_up\x18\x12 \x01(\x0e2\x13.storage.v1.CatchUpR\acatchUp\x12\x1a\n" +
-	"\bpolicies\x18\x13 \x01(\bR\bpolicies\"\xde\x03\n" +
+	"\bpolicies\x18\x13 \x01(\bR\bpolicies\"\xfd\x03\n" +
 	"\vPlanRequest\x120\n" +
 	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x17\n" +
 	"\aplan_id\x18\x02 \x01(\fR\x06planId\x12\x12\n" +
@@ -7052,7 +7070,9 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	" \x01(\rR\x0emaxStalenessMs\x12'\n" +
 	"\x04form\x18\v \x01(\v2\x13.storage.v1.RowFormR\x04form\x12\x1a\n" +
 	"\banalytic\x18\f \x01(\bR\banalytic\x12!\n" +
-	"\fcolumn_names\x18\r \x03(\tR\vcolumnNames\"}\n" +
+	"\fcolumn_names\x18\r \x03(\tR\vcolumnNames\x12\x1d\n" +
+	"\n" +
+	"count_rows\x18\x0e \x01(\bR\tcountRows\"}\n" +
 	"\tPlanTable\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x17\n" +
 	"\auser_id\x18\x02 \x01(\tR\x06userId\x12%\n" +
@@ -7064,11 +7084,12 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x06result\x18\x01 \x01(\v2\x18.storage.v1.ReadResponseR\x06result\"c\n" +
 	"\vReadRequest\x12+\n" +
 	"\x04scan\x18\x01 \x01(\v2\x17.storage.v1.ScanRequestR\x04scan\x12'\n" +
-	"\x04form\x18\x02 \x01(\v2\x13.storage.v1.RowFormR\x04form\"U\n" +
+	"\x04form\x18\x02 \x01(\v2\x13.storage.v1.RowFormR\x04form\"r\n" +
 	"\fReadResponse\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\fR\x04rows\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x04R\browCount\x12\x14\n" +
-	"\x05large\x18\x03 \x01(\bR\x05large\"d\n" +
+	"\x05large\x18\x03 \x01(\bR\x05large\x12\x1b\n" +
+	"\trows_read\x18\x04 \x03(\x04R\browsRead\"d\n" +
 	"\aRowForm\x12-\n" +
 	"\x06format\x18\x01 \x01(\x0e2\x15.storage.v1.RowFormatR\x06format\x12\x14\n" +
 	"\x05codes\x18\x02 \x03(\x05R\x05codes\x12\x14\n" +

@@ -14,6 +14,7 @@ import (
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
 )
 
 // A plan runs beside its rows when one storage node has them all. Otherwise it runs here and reads scans (local.go).
@@ -70,14 +71,18 @@ func (r *Runner) planTable(ctx context.Context, state *catalogview.State, env *p
 
 // readBeside runs a plan on a storage node in one call. large is set if the result or the work is too much for that.
 // Both results are zero if no single node can run it.
-func (r *Runner) readBeside(ctx context.Context, req *storagev1.PlanRequest, form *storagev1.RowForm) (resp *storagev1.ReadResponse, large bool, err error) {
-	req.Form = form
+func (r *Runner) readBeside(ctx context.Context, p *prepared, req *storagev1.PlanRequest, form *storagev1.RowForm) (resp *storagev1.ReadResponse, large bool, err error) {
+	measures := storageclient.Measuring(ctx)
+	req.Form, req.CountRows = form, measures != nil
 	resp, err = r.Storage.RunPlan(ctx, req)
 	switch {
 	case dberr.Is(err, dberr.Unsupported):
 		return nil, false, nil
 	case err != nil || resp.GetLarge():
 		return nil, err == nil, err
+	}
+	for i := 0; measures != nil && i < min(len(resp.GetRowsRead()), len(p.Tables)); i++ {
+		measures.Add(storageclient.Scan{Table: p.Tables[i].Stored.ID, Shard: req.GetTables()[i].GetShard(), Rows: int64(resp.GetRowsRead()[i])})
 	}
 	return resp, false, nil
 }
@@ -87,7 +92,7 @@ func (r *Runner) tryShort(ctx context.Context, env *plan.Env, p *prepared, req *
 	if p.wasLarge(env) {
 		return nil, nil
 	}
-	resp, large, err := r.readBeside(ctx, req, form)
+	resp, large, err := r.readBeside(ctx, p, req, form)
 	if large {
 		user := env.Identity.UserID
 		p.largeFor.Store(&user)
@@ -114,7 +119,7 @@ func (r *Runner) openPrepared(ctx context.Context, state *catalogview.State, env
 		large = req.GetAnalytic()
 	} else if !large && (!env.Streamed || req.GetAnalytic()) {
 		var resp *storagev1.ReadResponse
-		switch resp, large, err = r.readBeside(ctx, req, ArrowForm); {
+		switch resp, large, err = r.readBeside(ctx, p, req, ArrowForm); {
 		case err != nil:
 			return nil, err
 		case resp != nil:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/indexuse"
 	"github.com/kalamdb/kalamdb-go/internal/partition"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
@@ -64,10 +65,11 @@ func (w *writer) scan(n *tree.Node) (title string, details []string) {
 		}
 	}
 	if t.Kind != catalog.StreamTable && !table.AllUsers && !s.IncludeDeleted {
-		if use := r.use(t); use.Index != nil {
+		use := indexUse(t, n)
+		if use.Index != nil {
 			add("by index %s: saves %s", use, use.Saves())
 		}
-		if hint := r.hint(); hint != "" && !slices.Contains(w.hints, HintPrefix+hint) {
+		if hint := r.hint(); hint != "" && !use.UniqueColumn && !slices.Contains(w.hints, HintPrefix+hint) {
 			w.hints = append(w.hints, HintPrefix+hint)
 		}
 	}
@@ -82,6 +84,24 @@ func (w *writer) scan(n *tree.Node) (title string, details []string) {
 		add("order by %s", strings.Join(order, ", "))
 	}
 	return "scan " + t.QualifiedName() + " (" + t.Kind.String() + ")", details
+}
+
+var restrictions = map[tree.ExprOp]indexuse.Restriction{
+	tree.Eq: indexuse.Equal, tree.In: indexuse.InList, tree.IsNull: indexuse.IsNull,
+	tree.Gt: indexuse.LowerBound, tree.Ge: indexuse.LowerBound, tree.Lt: indexuse.UpperBound, tree.Le: indexuse.UpperBound,
+}
+
+// indexUse is the access path that a storage node prefers for a scan, apart from policies.
+func indexUse(t *catalog.Table, n *tree.Node) *indexuse.Use {
+	var shape indexuse.Shape
+	for _, term := range n.Scan.Terms {
+		shape = shape.With(term.Column, restrictions[term.Op])
+	}
+	var order []catalog.IndexColumn
+	for _, o := range n.Scan.Order {
+		order = append(order, catalog.IndexColumn{ID: o.Column, Descending: o.Descending, NullsFirst: o.NullsFirst})
+	}
+	return indexuse.ForShape(t, shape, order, n.Limit != nil).Choose()
 }
 
 // reading describes a scan as the index choice needs it. A value that comes from an outer row is replaced by any value

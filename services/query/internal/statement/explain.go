@@ -122,7 +122,11 @@ func (e *Executor) explainAnalyze(ctx context.Context, c *call, s *sqlfront.Expl
 		if t, ok := state.Tables[scan.Table]; ok {
 			name = t.QualifiedName()
 		}
-		lines = append(lines, fmt.Sprintf("read %s, shard %d: %d row(s) in %s", name, scan.Shard, scan.Rows, milliseconds(scan.Took)))
+		line := fmt.Sprintf("read %s, shard %d: %d row(s)", name, scan.Shard, scan.Rows)
+		if scan.Took > 0 {
+			line += " in " + milliseconds(scan.Took)
+		}
+		lines = append(lines, line)
 	}
 	what := "row(s)"
 	if result.GetTruncated() {

@@ -28,6 +28,19 @@ func Measure(ctx context.Context) (context.Context, *Measures) {
 	return context.WithValue(ctx, measuresKey{}, m), m
 }
 
+// Measuring returns the measures of a context; nil if it has none.
+func Measuring(ctx context.Context) *Measures {
+	m, _ := ctx.Value(measuresKey{}).(*Measures)
+	return m
+}
+
+// Add notes a scan that was a part of a plan on a storage node. It has no time of its own.
+func (m *Measures) Add(s Scan) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.scans = append(m.scans, &s)
+}
+
 // Scans copies what was noted.
 func (m *Measures) Scans() []Scan {
 	m.mu.Lock()
@@ -52,7 +65,7 @@ type tableRequest interface {
 }
 
 func measure(ctx context.Context, req tableRequest, began time.Time) measured {
-	in, _ := ctx.Value(measuresKey{}).(*Measures)
+	in := Measuring(ctx)
 	if in == nil {
 		return measured{}
 	}

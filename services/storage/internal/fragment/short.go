@@ -1,8 +1,5 @@
 package fragment
 
-// A short plan runs in the goroutine of its call and takes no turn. The limits below keep it from delaying others. They
-// are also what it costs to find out that a plan has to be streamed.
-
 import (
 	"context"
 	"errors"
@@ -12,6 +9,9 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 )
+
+// A short plan runs in the goroutine of its call and takes no turn. The limits below keep it from delaying others. They
+// are also what it costs to find out that a plan has to be streamed.
 
 const (
 	// shortStepsMax is about 10 ms of work. A count, unlike a clock, gives the same answer on a busy machine.
@@ -47,7 +47,9 @@ func (s *Server) RunPlan(ctx context.Context, req *storagev1.PlanRequest) (resp 
 		options.UnboundedRowsMax = analyticRowsMax
 	}
 	err = s.run(ctx, req, options, func(x *execution, env builtin.Env) (err error) {
-		resp, err = x.runShort(env, req.GetForm())
+		if resp, err = x.runShort(env, req.GetForm()); err == nil && req.GetCountRows() {
+			resp.RowsRead = x.rows.RowsRead()
+		}
 		return err
 	})
 	switch {
