@@ -13,9 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
-// Clients send a list of values as one parameter: id = ANY($1). A parameter is no array, here or in the storage role: it comes as text, as drivers of
-// PostgreSQL write it ({1,2,"x"}), or as JSON. ANY and ALL of such a text become the list that it holds, before anything else looks at the
-// statement. Its items are texts, so each takes the type of what it is compared with.
+// Clients send a list of values as one parameter: id = ANY($1). It comes as text, as drivers of PostgreSQL write it
+// ({1,2,"x"}), or as JSON. The binder reads it as an array. The filters of writes and subscriptions have no arrays, so
+// there ANY and ALL become a list of texts, each of which takes the type of the other operand.
+
+// itemNodes is the number of nodes of one constant in a list.
+const itemNodes = 3
 
 // arrayOperand is the text or parameter to the right of ANY or ALL, which may be cast to an array; nil when e is something else.
 func arrayOperand(e *pg.A_Expr) *Node {
@@ -77,6 +80,13 @@ func (t *Tree) expand(n *Node, e *pg.A_Expr, operand *Node, params []datum.Datum
 	if len(items) > itemsMax {
 		return t.ErrorAt(dberr.LimitExceeded, e.GetLocation(), "an array of %d items, the limit is %d", len(items), itemsMax)
 	}
+	limit := t.copyLimit()
+	if len(params) > 0 { // the request has only this statement
+		limit = copiedNodesMax
+	}
+	if t.copied += itemNodes * len(items); !t.reserveCopies(e.GetLexpr(), operandCopies(e, items), limit) {
+		return t.tooManyCopies(e.GetLocation())
+	}
 	if c := e.GetRexpr().GetTypeCast(); strings.HasPrefix(TypeSpelling(c.GetTypeName()), "reg") { // regtype[] and the like: names become numbers
 		for i := range items {
 			items[i] = &Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: items[i], TypeName: &pg.TypeName{Names: c.GetTypeName().GetNames(), Typemod: -1, Location: -1}, Location: -1}}}
@@ -91,11 +101,25 @@ func (t *Tree) expand(n *Node, e *pg.A_Expr, operand *Node, params []datum.Datum
 	return nil
 }
 
+// isMembership reports whether ANY or ALL means IN or NOT IN.
+func isMembership(e *pg.A_Expr) bool {
+	name, all := OperatorName(e), e.GetKind() == pg.A_Expr_Kind_AEXPR_OP_ALL
+	return name == "=" && !all || (name == "<>" || name == "!=") && all
+}
+
+// operandCopies is how often listed copies the left operand.
+func operandCopies(e *pg.A_Expr, items []*Node) int {
+	if isMembership(e) {
+		return 0
+	}
+	return len(items)
+}
+
 // listed compares with each item of a list in the place of ANY and ALL.
 func listed(n *Node, e *pg.A_Expr, items []*Node) {
 	all := e.GetKind() == pg.A_Expr_Kind_AEXPR_OP_ALL
-	switch name := OperatorName(e); {
-	case name == "=" && !all, (name == "<>" || name == "!=") && all:
+	switch {
+	case isMembership(e):
 		e.Kind, e.Rexpr = pg.A_Expr_Kind_AEXPR_IN, pg.MakeListNode(items)
 		e.Name = []*Node{pg.MakeStrNode(map[bool]string{false: "=", true: "<>"}[all])}
 	default:
@@ -113,8 +137,8 @@ func listed(n *Node, e *pg.A_Expr, items []*Node) {
 	}
 }
 
-// ListArrays writes ANY and ALL of an ARRAY[…] as comparisons with its items. The engine makes a subquery of an array, which it takes in few places:
-// not in the condition of an outer join. Arrays of arrays, and casts of arrays, stay.
+// ListArrays writes ANY and ALL of an ARRAY[…] as comparisons with its items, which filters can evaluate. Arrays of
+// arrays, casts of arrays, and comparisons that would need too many copies are left to the binder.
 func (t *Tree) ListArrays() {
 	Walk(t.Stmt, func(m proto.Message) bool {
 		n, ok := m.(*pg.Node)
@@ -123,7 +147,10 @@ func (t *Tree) ListArrays() {
 			return true
 		}
 		items := e.GetRexpr().GetAArrayExpr().GetElements()
-		if len(items) > 0 && !slices.ContainsFunc(items, func(item *Node) bool { return item.GetAArrayExpr() != nil }) {
+		if len(items) == 0 || slices.ContainsFunc(items, func(item *Node) bool { return item.GetAArrayExpr() != nil }) {
+			return true
+		}
+		if isMembership(e) || t.reserveCopies(e.GetLexpr(), len(items), t.copyLimit()) {
 			listed(n, e, items)
 		}
 		return true

@@ -13,18 +13,14 @@ import (
 // parsed. So they mean the same wherever they stand, NULLs included, storage evaluates them, and their first column
 // bounds what is read.
 
-// rowNodesMax bounds the nodes that writing out makes: a row is repeated in it, so rows inside of rows multiply.
-const rowNodesMax = 500_000
-
 // rowListMax is how many rows of a list are written out. Longer lists become the rows of a subquery, which the engine
 // looks up: it plans an OR of so many parts for seconds.
 const rowListMax = 200
 
 // rowWriter writes out the comparisons of rows of one statement.
 type rowWriter struct {
-	tree  *Tree
-	nodes int
-	err   error
+	tree *Tree
+	err  error
 }
 
 // WriteOutRows replaces every comparison of rows in the statement.
@@ -268,10 +264,9 @@ func (w *rowWriter) distinct(e *pg.A_Expr) *Node {
 
 // copy repeats an expression.
 func (w *rowWriter) copy(n *Node) *Node {
-	Walk(n, func(proto.Message) bool { w.nodes++; return w.nodes <= rowNodesMax })
-	if w.nodes > rowNodesMax {
+	if !w.tree.reserveCopies(n, 1, w.tree.copyLimit()) {
 		if w.err == nil {
-			w.err = w.tree.ErrorAt(dberr.LimitExceeded, Location(n), "the comparisons of rows are too long (limit row_nodes_max, %d)", rowNodesMax)
+			w.err = w.tree.tooManyCopies(Location(n))
 		}
 		return n
 	}

@@ -50,6 +50,8 @@ type Tree struct {
 	parsed  string
 	request string
 	shift   int
+	// copied counts the nodes that writing out lists and row comparisons has added.
+	copied int
 
 	// reads and spans remember Reads and SpansUsers: statements are cached, and walking a tree takes longer than the rest of a
 	// small SELECT's checks.

@@ -33,6 +33,11 @@ func (b *binder) operatorExpr(s *scope, e *pg.A_Expr) (*tree.Expr, error) {
 	}
 	switch kind := e.GetKind(); kind {
 	case pg.A_Expr_Kind_AEXPR_OP_ANY, pg.A_Expr_Kind_AEXPR_OP_ALL:
+		if operand := e.GetRexpr().GetTypeCast().GetArg(); ast.Untyped(operand) && ignoresCast(args[0].Type, args[1].Type) {
+			if args[1], err = b.expr(s, operand); err != nil {
+				return nil, err
+			}
+		}
 		return b.quantified(name, args[0], args[1], kind == pg.A_Expr_Kind_AEXPR_OP_ALL)
 	case pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
 		same, err := b.compare(tree.NotDistinct, args[0], args[1])
@@ -182,15 +187,39 @@ func (b *binder) inList(value *tree.Expr, list []*tree.Expr) (*tree.Expr, error)
 	})
 }
 
+// ignoresCast reports whether the cast in value = ANY($1::type[]) is dropped. Released versions read the elements with
+// the type of the value, so $1::int[] can hold bigints, and $1::text[] can be compared with UUIDs.
+func ignoresCast(value, array types.Type) bool {
+	if !array.IsArray() || array.Elem.CatalogOID != 0 {
+		return false
+	}
+	_, _, ok := commonType([]types.Type{value, *array.Elem})
+	return !ok || value.Is(types.Int8) && array.Elem.IsInteger()
+}
+
+// unknownArray reads a literal or a parameter as an array whose elements are compared with values of a type.
+func (b *binder) unknownArray(array *tree.Expr, value types.Type) (*tree.Expr, error) {
+	if value.Padded { // the trailing spaces of a char(n) mean nothing
+		return b.cast(array, types.ArrayOf(types.Type{ID: types.Text.ID, Modifier: types.Modifier{Padded: true}}))
+	}
+	if value.Is(types.Numeric) { // the elements are not rounded to the scale of the value
+		value = anyNumeric
+	}
+	return b.fromUnknown(array, types.ArrayOf(value))
+}
+
 // quantified binds value op ANY (array) and value op ALL (array).
 func (b *binder) quantified(name string, value, array *tree.Expr, all bool) (_ *tree.Expr, err error) {
 	if isUnknown(array) {
 		if value, err = b.resolved(value); err != nil {
 			return nil, err
 		}
-		if array, err = b.fromUnknown(array, types.ArrayOf(value.Type)); err != nil {
+		if array, err = b.unknownArray(array, value.Type); err != nil {
 			return nil, err
 		}
+	}
+	if array.Op == tree.Param && !array.Type.Is(types.Vector) {
+		return nil, b.errorAt(dberr.InvalidArgument, "42809", -1, "parameter $%d of ANY or ALL is not an array: send [1,2,3], or {1,2,3} as text", array.Index+1)
 	}
 	if array.Type.Is(types.Vector) {
 		if array, err = b.cast(array, types.ArrayOf(types.Float4)); err != nil {

@@ -332,6 +332,12 @@ func writes(n *ast.Node) bool {
 	return n.GetInsertStmt() != nil || n.GetUpdateStmt() != nil || n.GetDeleteStmt() != nil
 }
 
+// Each part of a statement whose WITH writes is made of a copy of the whole statement. These bound the copies.
+const (
+	writingPartsMax = 100
+	partsBytesMax   = 4 << 20
+)
+
 // withChanges reads such a statement; nil when its WITH only reads.
 func withChanges(src Source, tree *ast.Tree) (Statement, error) {
 	s := &WithChanges{Source: src, Tree: tree}
@@ -342,6 +348,10 @@ func withChanges(src Source, tree *ast.Tree) (Statement, error) {
 	}
 	if len(s.names) == 0 {
 		return nil, nil
+	}
+	if n := len(s.names); n > writingPartsMax || (n+1)*tree.RequestBytes() > partsBytesMax {
+		return nil, tree.ErrorAt(dberr.LimitExceeded, 0, "WITH has too many queries that write (%d): at most %d are allowed, and fewer in a long SQL text",
+			n, writingPartsMax)
 	}
 	nothing := make([]*ast.Node, len(s.names))
 	for i := range nothing {
@@ -392,13 +402,14 @@ func (s *WithChanges) Part(i int, returned []*ast.Node) (Statement, error) {
 // checkReads refuses a part that reads a table which one before it writes: PostgreSQL shows all parts the table as it was, and they run one after
 // the other here.
 func (s *WithChanges) checkReads(part Statement) error {
+	tables, reads := ast.Tables(treeOf(part).Stmt), readBy(part)
 	for i, before := range s.Parts {
 		named := func(r *pg.RangeVar) bool { return r.GetSchemaname() == "" && r.GetRelname() == s.names[i] }
-		if !returns(before) && slices.ContainsFunc(ast.Tables(treeOf(part).Stmt), named) {
+		if !returns(before) && slices.ContainsFunc(tables, named) {
 			return dberr.New(dberr.InvalidSQL, "WITH query \"%s\" does not have a RETURNING clause", s.names[i])
 		}
 		written := writtenBy(before)
-		for _, read := range readBy(part) {
+		for _, read := range reads {
 			if read.Name == written.Name && (read.Namespace == written.Namespace || read.Namespace == "" || written.Namespace == "") {
 				return dberr.New(dberr.Unsupported, "WITH: %s is written by one part of the statement and read by a later one, which is not supported: "+
 					"take its rows from the first part's RETURNING, or write two statements between BEGIN and COMMIT", read.Name)
@@ -453,10 +464,45 @@ func isWriting(m proto.Message) bool {
 	return false
 }
 
-// HasArrays reports whether a statement compares with ANY or ALL of a text or parameter.
-func HasArrays(s Statement) bool {
+// NeedsLists reports whether a statement must go through WithArrays before it runs: it writes, and compares with ANY or
+// ALL of a text or parameter. A SELECT keeps its arrays, and so its plan can be cached.
+func NeedsLists(s Statement) bool {
+	switch s := s.(type) {
+	case *Explain:
+		return NeedsLists(s.Inner)
+	case *ExecuteAs:
+		return NeedsLists(s.Inner)
+	case *Select:
+		return false
+	}
+	return hasArrays(s)
+}
+
+func hasArrays(s Statement) bool {
 	tree := treeOf(s)
 	return tree != nil && tree.HasArrays()
+}
+
+// Size estimates the memory of a statement's trees, as ast.Tree.Size does.
+func Size(s Statement) int {
+	switch s := s.(type) {
+	case *Explain:
+		return Size(s.Inner)
+	case *ExecuteAs:
+		return Size(s.Inner)
+	case *Subscribe:
+		return Size(s.Select)
+	case *WithChanges:
+		size := s.Tree.Size()
+		for _, part := range s.Parts {
+			size += Size(part)
+		}
+		return size
+	}
+	if tree := TreeOf(s); tree != nil {
+		return tree.Size()
+	}
+	return len(s.Text())
 }
 
 // treeOf is the tree that a statement was made of; nil when it has none.
@@ -485,7 +531,7 @@ func WithArrays(s Statement, params []datum.Datum, limits Limits) (Statement, er
 		outer.Inner, err = WithArrays(s.Inner, params, limits)
 		return &outer, err
 	}
-	if !HasArrays(s) {
+	if !hasArrays(s) {
 		return s, nil
 	}
 	tree, err := treeOf(s).WithArrays(params, limits.withDefaults().ListItems)

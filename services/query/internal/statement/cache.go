@@ -16,6 +16,8 @@ const (
 	// that never come again.
 	cachedTextsMax     = 4096
 	cachedTextBytesMax = 8 << 10
+	// cachedSizeMax bounds sqlfront.Size of all cached statements together. A unit takes up to 200 bytes.
+	cachedSizeMax = 1 << 20
 )
 
 // parsed is a request's text in statements. It is shared by all requests with the same text, and
@@ -26,8 +28,10 @@ type parsed struct {
 	insert atomic.Pointer[dml.PreparedInsert]
 	// change is the same for one UPDATE or DELETE.
 	change atomic.Pointer[dml.PreparedChange]
-	// arrays says that a statement compares with ANY or ALL of a parameter or text.
+	// arrays says that sqlfront.NeedsLists is true for a statement.
 	arrays bool
+	// size is the sum of sqlfront.Size.
+	size int
 }
 
 // is reports whether a text is one statement, s, whatever the values of its parameters.
@@ -50,6 +54,9 @@ func (p *parsed) withArrays(params []datum.Datum, limits sqlfront.Limits) (*pars
 	}
 	out := &parsed{statements: make([]sqlfront.Statement, len(p.statements)), arrays: true}
 	for i, s := range p.statements {
+		if out.statements[i] = s; !sqlfront.NeedsLists(s) {
+			continue
+		}
 		var err error
 		if out.statements[i], err = sqlfront.WithArrays(s, params, limits); err != nil {
 			return nil, numbered(err, i, len(p.statements))
@@ -62,14 +69,28 @@ func (p *parsed) withArrays(params []datum.Datum, limits sqlfront.Limits) (*pars
 type textCache struct {
 	limits sqlfront.Limits
 	texts  *lru.Cache[string, *parsed]
+	size   atomic.Int64
 }
 
-func newTextCache(limits sqlfront.Limits) (*textCache, error) {
-	texts, err := lru.New[string, *parsed](cachedTextsMax)
-	if err != nil {
-		return nil, err
+func newTextCache(limits sqlfront.Limits) (_ *textCache, err error) {
+	c := &textCache{limits: limits}
+	c.texts, err = lru.NewWithEvict(cachedTextsMax, func(_ string, p *parsed) { c.size.Add(-int64(p.size)) })
+	return c, err
+}
+
+func (c *textCache) add(text string, p *parsed) {
+	for _, s := range p.statements {
+		p.size += sqlfront.Size(s)
 	}
-	return &textCache{limits: limits, texts: texts}, nil
+	if p.size > cachedSizeMax/16 { // it would evict too many others
+		return
+	}
+	if present, _ := c.texts.ContainsOrAdd(text, p); !present {
+		c.size.Add(int64(p.size))
+	}
+	for more := true; more && c.size.Load() > cachedSizeMax; {
+		_, _, more = c.texts.RemoveOldest()
+	}
 }
 
 func (c *textCache) parse(text string) (*parsed, error) {
@@ -80,9 +101,9 @@ func (c *textCache) parse(text string) (*parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &parsed{statements: statements, arrays: slices.ContainsFunc(statements, sqlfront.HasArrays)}
+	p := &parsed{statements: statements, arrays: slices.ContainsFunc(statements, sqlfront.NeedsLists)}
 	if len(text) <= cachedTextBytesMax && !secret(statements) {
-		c.texts.Add(text, p)
+		c.add(text, p)
 	}
 	return p, nil
 }

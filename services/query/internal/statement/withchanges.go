@@ -102,7 +102,7 @@ func changedTable(state *catalogview.State, c *call, s sqlfront.Statement) (*cat
 // part is a query of WITH, or the statement behind them, over what the queries before it have returned.
 func (e *Executor) part(c *call, s *sqlfront.WithChanges, i int, returned []*ast.Node) (sqlfront.Statement, error) {
 	part, err := s.Part(i, returned)
-	if err == nil && sqlfront.HasArrays(part) {
+	if err == nil && sqlfront.NeedsLists(part) {
 		part, err = sqlfront.WithArrays(part, c.params, e.Limits.Parse)
 	}
 	return part, err
