@@ -29,14 +29,8 @@ import (
 
 // Update executes UPDATE once. slot, when given, keeps the prepared form between calls with the same statement.
 func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, slot *atomic.Pointer[PreparedChange], sent *Sent) (*Result, error) {
-	c, err := w.newChange(ctx, env, &s.Change, catalog.PolicyUpdate)
+	c, err := w.bindUpdate(ctx, env, s, slot)
 	if err != nil {
-		return nil, err
-	}
-	if c.table.Kind == catalog.StreamTable {
-		return nil, dberr.New(dberr.InvalidOperation, "UPDATE is not supported for STREAM tables")
-	}
-	if err := c.bindResults(&s.Change, s.Sets, slot); err != nil {
 		return nil, err
 	}
 	leave, err := w.queue(ctx, env, c.contended())
@@ -60,6 +54,17 @@ func (w *Writer) Update(ctx context.Context, env *plan.Env, s *sqlfront.Update, 
 		return nil, err
 	}
 	return w.send(ctx, env, b, sent, "Updated", c.returning)
+}
+
+func (w *Writer) bindUpdate(ctx context.Context, env *plan.Env, s *sqlfront.Update, slot *atomic.Pointer[PreparedChange]) (*change, error) {
+	c, err := w.newChange(ctx, env, &s.Change, catalog.PolicyUpdate)
+	if err != nil {
+		return nil, err
+	}
+	if c.table.Kind == catalog.StreamTable {
+		return nil, dberr.New(dberr.InvalidOperation, "UPDATE is not supported for STREAM tables")
+	}
+	return c, c.bindResults(&s.Change, s.Sets, slot)
 }
 
 // Delete executes DELETE once; see Update for slot.

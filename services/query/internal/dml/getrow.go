@@ -34,9 +34,16 @@ func onlyKey(t *catalog.Table, terms []predicate.Term) []datum.Datum {
 	return key
 }
 
+// byKey reports whether a point lookup can replace the scan, which also applies the policies for SELECT.
+func (c *change) byKey() bool { return c.key != nil && !c.table.Guards(c.id.Role) }
+
+func canGetRow(env *plan.Env, t *catalog.Table) bool {
+	return env.Transaction == nil && t.Kind != catalog.StreamTable
+}
+
 // matching visits the rows that the condition of an UPDATE or DELETE chooses. They have at least the columns at positions.
 func (w *Writer) matching(ctx context.Context, c *change, positions []int, each func(*storedrow.Row) error) error {
-	if c.key != nil && !c.table.Guards(c.id.Role) { // a scan applies the policies for SELECT
+	if c.byKey() {
 		row, done, err := w.getRow(ctx, c.env, &c.target, c.key)
 		if err != nil || done && row == nil {
 			return err
@@ -59,7 +66,7 @@ func (w *Writer) matching(ctx context.Context, c *change, positions []int, each 
 // if only a scan can read it: a transaction must see its own writes, and a node of an earlier release has no GetRow.
 func (w *Writer) getRow(ctx context.Context, env *plan.Env, tg *target, key []datum.Datum) (row *storedrow.Row, done bool, err error) {
 	t := tg.table
-	if env.Transaction != nil || t.Kind == catalog.StreamTable {
+	if !canGetRow(env, t) {
 		return nil, false, nil
 	}
 	if err := access.Read(tg.id, t); err != nil {

@@ -154,9 +154,13 @@ func (w *Writer) lookUp(ctx context.Context, u *upsert) error {
 	return nil
 }
 
+func (c *conflict) byPrimaryKey() bool {
+	return len(c.keys) == 1 && slices.Equal(c.keys[0], c.table.Key())
+}
+
 // onlyKey returns the primary key of the only row that the proposals can meet, or nil if they can meet others.
 func (u *upsert) onlyKey() []datum.Datum {
-	if len(u.proposals) != 1 || len(u.keys) != 1 || !slices.Equal(u.keys[0], u.table.Key()) || u.proposals[0].keys[0] == "" {
+	if len(u.proposals) != 1 || !u.byPrimaryKey() || u.proposals[0].keys[0] == "" {
 		return nil
 	}
 	key := make([]datum.Datum, len(u.keys[0]))

@@ -8,7 +8,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/indexuse"
-	"github.com/kalamdb/kalamdb-go/internal/partition"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
@@ -47,11 +46,7 @@ func (w *writer) scan(n *tree.Node) (title string, details []string) {
 		add("all users, shards: %d", w.Shards)
 	}
 	if t.Partitioned() {
-		if chosen, all, err := partition.Matching(t, r.filter); all || err != nil {
-			add("all %d partitions", t.Partitions)
-		} else {
-			add("partitions: %d of %d", len(chosen), t.Partitions)
-		}
+		add("%s", Partitions(t, r.filter))
 	}
 	if len(s.Terms) > 0 {
 		add("filter %s", w.terms(s, s.Terms))
@@ -83,7 +78,7 @@ func (w *writer) scan(n *tree.Node) (title string, details []string) {
 	if len(order) > 0 {
 		add("order by %s", strings.Join(order, ", "))
 	}
-	return "scan " + t.QualifiedName() + " (" + t.Kind.String() + ")", details
+	return "scan " + TableName(t), details
 }
 
 var restrictions = map[tree.ExprOp]indexuse.Restriction{

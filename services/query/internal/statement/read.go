@@ -72,7 +72,7 @@ func (e *Executor) selectRows(ctx context.Context, c *call, s *sqlfront.Select) 
 
 var explainColumns = []catalog.Column{{ID: 1, Name: "plan", Type: catalog.Type{Kind: catalog.Text}}}
 
-// explain shows the plan of a SELECT or a subscription.
+// explain shows the plan of a statement.
 func (e *Executor) explain(ctx context.Context, c *call, s *sqlfront.Explain) (*systemtable.Stream, error) {
 	if err := access.Can(c.id.Role, access.Explain); err != nil {
 		return nil, err
@@ -87,15 +87,26 @@ func (e *Executor) explain(ctx context.Context, c *call, s *sqlfront.Explain) (*
 	if subscribes {
 		return e.explainSubscription(ctx, c, subscription)
 	}
-	query, ok := s.Inner.(*sqlfront.Select)
-	if !ok {
-		return nil, dberr.New(dberr.Unsupported, "EXPLAIN of %s is not supported; it explains SELECT and SUBSCRIBE TO; EXPLAIN ANALYZE runs a statement and measures it", s.Inner.Command())
-	}
-	lines, err := e.Runner.Explain(ctx, c.env(), query)
+	lines, err := e.planLines(ctx, c, s.Inner)
 	if err != nil {
 		return nil, err
 	}
 	return explained(lines)
+}
+
+func (e *Executor) planLines(ctx context.Context, c *call, s sqlfront.Statement) ([]string, error) {
+	env := c.env()
+	switch s := s.(type) {
+	case *sqlfront.Select:
+		return e.Runner.Explain(ctx, env, s)
+	case *sqlfront.Insert:
+		return e.Writer.ExplainInsert(ctx, &env, s)
+	case *sqlfront.Update:
+		return e.Writer.ExplainUpdate(ctx, &env, s)
+	case *sqlfront.Delete:
+		return e.Writer.ExplainDelete(ctx, &env, s)
+	}
+	return nil, dberr.New(dberr.Unsupported, "EXPLAIN of %s is not supported", s.Command())
 }
 
 // explained shows a plan, line by line.
