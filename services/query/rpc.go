@@ -102,7 +102,8 @@ func (s *service) prepare(ctx context.Context, e *statement.Executor, t *queryv1
 		return nil, err
 	}
 	resp := &queryv1.DescribeResponse{Command: p.Command, Params: uint32(len(p.Params)), Subscription: p.Schema == nil, Copy: p.Copy,
-		Shape: session.ShapeOf(t, p.Schema, p.Returning)}
+		InferredOids: p.Inferred,
+		Shape:        session.ShapeOf(t, p.Schema, p.Returning)}
 	for _, t := range p.Params {
 		resp.ParamTypes = append(resp.ParamTypes, catalog.TypeToProto(t))
 	}

@@ -38,6 +38,8 @@ const (
 	ParamForm_PARAM_FORM_ARRAY ParamForm = 2
 	// The value is a float that rounds the number: DECIMAL and JSON take the digits.
 	ParamForm_PARAM_FORM_DIGITS ParamForm = 3
+	// Text is an interval, wherever the parameter stands.
+	ParamForm_PARAM_FORM_INTERVAL ParamForm = 4
 )
 
 // Enum value maps for ParamForm.
@@ -47,12 +49,14 @@ var (
 		1: "PARAM_FORM_BASE64",
 		2: "PARAM_FORM_ARRAY",
 		3: "PARAM_FORM_DIGITS",
+		4: "PARAM_FORM_INTERVAL",
 	}
 	ParamForm_value = map[string]int32{
 		"PARAM_FORM_UNSPECIFIED": 0,
 		"PARAM_FORM_BASE64":      1,
 		"PARAM_FORM_ARRAY":       2,
 		"PARAM_FORM_DIGITS":      3,
+		"PARAM_FORM_INTERVAL":    4,
 	}
 )
 
@@ -1599,7 +1603,9 @@ type DescribeResponse struct {
 	// For COPY: what its rows are. schema_ipc is empty then.
 	Copy *CopyPlan `protobuf:"bytes,7,opt,name=copy,proto3" json:"copy,omitempty"`
 	// For ExecuteRequest.shape. Only while preparing, and only for a statement that returns rows.
-	Shape         *ResultShape `protobuf:"bytes,8,opt,name=shape,proto3" json:"shape,omitempty"`
+	Shape *ResultShape `protobuf:"bytes,8,opt,name=shape,proto3" json:"shape,omitempty"`
+	// PostgreSQL's types for parameters that have no kind in param_types; 0 where there is none. Only while preparing.
+	InferredOids  []uint32 `protobuf:"varint,9,rep,packed,name=inferred_oids,json=inferredOids,proto3" json:"inferred_oids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1686,6 +1692,13 @@ func (x *DescribeResponse) GetCopy() *CopyPlan {
 func (x *DescribeResponse) GetShape() *ResultShape {
 	if x != nil {
 		return x.Shape
+	}
+	return nil
+}
+
+func (x *DescribeResponse) GetInferredOids() []uint32 {
+	if x != nil {
+		return x.InferredOids
 	}
 	return nil
 }
@@ -2817,7 +2830,7 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"h\n" +
 	"\x0fDescribeRequest\x127\n" +
 	"\tstatement\x18\x01 \x01(\v2\x19.query.v1.StatementTicketR\tstatement\x12\x1c\n" +
-	"\tpreparing\x18\x02 \x01(\bR\tpreparing\"\xb4\x02\n" +
+	"\tpreparing\x18\x02 \x01(\bR\tpreparing\"\xd9\x02\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"schema_ipc\x18\x01 \x01(\fR\tschemaIpc\x12\"\n" +
@@ -2828,7 +2841,8 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"paramTypes\x12#\n" +
 	"\rreturning_ipc\x18\x06 \x01(\fR\freturningIpc\x12&\n" +
 	"\x04copy\x18\a \x01(\v2\x12.query.v1.CopyPlanR\x04copy\x12+\n" +
-	"\x05shape\x18\b \x01(\v2\x15.query.v1.ResultShapeR\x05shape\"\xa1\x02\n" +
+	"\x05shape\x18\b \x01(\v2\x15.query.v1.ResultShapeR\x05shape\x12#\n" +
+	"\rinferred_oids\x18\t \x03(\rR\finferredOids\"\xa1\x02\n" +
 	"\bCopyPlan\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\bR\x04from\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n" +
@@ -2921,12 +2935,13 @@ const file_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"column_ids\x18\x01 \x03(\rR\tcolumnIds\x12&\n" +
 	"\x05order\x18\x02 \x03(\v2\x10.expr.v1.OrderByR\x05order\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit*k\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit*\x84\x01\n" +
 	"\tParamForm\x12\x1a\n" +
 	"\x16PARAM_FORM_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11PARAM_FORM_BASE64\x10\x01\x12\x14\n" +
 	"\x10PARAM_FORM_ARRAY\x10\x02\x12\x15\n" +
-	"\x11PARAM_FORM_DIGITS\x10\x03*\x87\x01\n" +
+	"\x11PARAM_FORM_DIGITS\x10\x03\x12\x17\n" +
+	"\x13PARAM_FORM_INTERVAL\x10\x04*\x87\x01\n" +
 	"\tAggregate\x12\x19\n" +
 	"\x15AGGREGATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fAGGREGATE_COUNT\x10\x01\x12\x11\n" +

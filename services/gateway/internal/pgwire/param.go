@@ -34,7 +34,7 @@ func bound(m *pgproto3.Bind, want []uint32) ([]*queryv1.Param, error) {
 	return out, nil
 }
 
-// param reads one value. Numbers and booleans keep their type; all else is text, which the statement reads as a quoted literal.
+// param reads one value. Numbers, booleans and intervals keep their type; all else is text, which the statement reads as a quoted literal.
 func param(raw []byte, format int16, oid uint32) (*queryv1.Param, error) {
 	if raw == nil {
 		return null, nil
@@ -52,7 +52,7 @@ func param(raw []byte, format int16, oid uint32) (*queryv1.Param, error) {
 	return textParam(text, oid)
 }
 
-// samples are values of the types that a client declares, by which a statement is described. Only numbers and booleans make a difference.
+// samples are values of the types that a client declares, by which a statement is described. Only numbers, booleans and intervals make a difference.
 func samples(declared []uint32) []*queryv1.Param {
 	out := make([]*queryv1.Param, len(declared))
 	for i, oid := range declared {
@@ -63,6 +63,8 @@ func samples(declared []uint32) []*queryv1.Param {
 			out[i] = float(1)
 		case pgtype.BoolOID:
 			out[i] = boolean(true)
+		case pgtype.IntervalOID:
+			out[i] = interval("1 day")
 		default:
 			out[i] = null
 		}
@@ -98,6 +100,8 @@ func textParam(text string, oid uint32) (*queryv1.Param, error) {
 			return nil, bad("boolean")
 		}
 		return boolean(v), nil
+	case pgtype.IntervalOID:
+		return interval(text), checkText(text)
 	case pgtype.TimestampOID:
 		text = withoutZone(text)
 	}
@@ -139,6 +143,10 @@ func integer(v int64) *queryv1.Param {
 }
 func float(v float64) *queryv1.Param { return &queryv1.Param{Value: &queryv1.Param_Float{Float: v}} }
 func boolean(v bool) *queryv1.Param  { return &queryv1.Param{Value: &queryv1.Param_Boolean{Boolean: v}} }
+
+func interval(text string) *queryv1.Param {
+	return &queryv1.Param{Value: &queryv1.Param_Text{Text: text}, Form: queryv1.ParamForm_PARAM_FORM_INTERVAL}
+}
 
 // binaryParam reads the formats that drivers use all the time.
 func binaryParam(raw []byte, oid uint32) (p *queryv1.Param, done bool) {

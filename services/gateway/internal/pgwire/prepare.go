@@ -28,6 +28,8 @@ type prepared struct {
 	command string
 	// params are the types of the parameters, as the client declared them, else as the statement uses them.
 	params []uint32
+	// inferred are types for parameters that get none in any other way.
+	inferred []uint32
 	// columns are those of its rows; nil for a statement without any. streams says that they come as a stream, and are not part of a write's answer.
 	columns *arrow.Schema
 	streams bool
@@ -88,7 +90,7 @@ func (c *conn) preparedOf(text string, resp *queryv1.PrepareResponse) (p *prepar
 	if d.GetSubscription() {
 		return &prepared{text: text, command: "SUBSCRIBE", follows: true}, nil
 	}
-	p = &prepared{text: text, command: cmp.Or(resp.GetCommand(), d.GetCommand()), copy: d.GetCopy(), params: paramTypes(resp),
+	p = &prepared{text: text, command: cmp.Or(resp.GetCommand(), d.GetCommand()), copy: d.GetCopy(), params: paramTypes(resp), inferred: d.GetInferredOids(),
 		session: resp.GetSession(), transactionScoped: resp.GetTransactionScoped(), readsSettings: resp.GetReadsSettings()}
 	switch result := resp.GetResult().(type) {
 	case *queryv1.PrepareResponse_Execute:
@@ -178,6 +180,9 @@ func (c *conn) define(ctx context.Context, name, text string, declared, suggeste
 		}
 		if i < len(suggested) {
 			p.params[i] = cmp.Or(p.params[i], suggested[i])
+		}
+		if i < len(p.inferred) {
+			p.params[i] = cmp.Or(p.params[i], p.inferred[i])
 		}
 	}
 	if name != "" {

@@ -32,7 +32,12 @@ func Params(in []*queryv1.Param) ([]datum.Datum, error) {
 		if n := max(len(p.GetText()), len(p.GetBinary())); n > bindlimit.ParamBytesMax {
 			return nil, dberr.New(dberr.LimitExceeded, "parameter $%d has %d bytes, at most %d are allowed", i+1, n, bindlimit.ParamBytesMax)
 		}
-		out[i] = paramDatum(p)
+		if out[i] = paramDatum(p); p.GetForm() == queryv1.ParamForm_PARAM_FORM_INTERVAL {
+			var err error
+			if out[i], err = datum.ParseInterval(p.GetText()); err != nil {
+				return nil, dberr.New(dberr.CodeOf(err), "parameter $%d: %w", i+1, err)
+			}
+		}
 	}
 	return out, nil
 }

@@ -31,10 +31,14 @@ type paramForms struct {
 
 // formed are the parameters whose value is not all that the client said; nil when there are none.
 func formed(params []*queryv1.Param) []*queryv1.Param {
-	if slices.ContainsFunc(params, func(p *queryv1.Param) bool { return p.GetForm() != queryv1.ParamForm_PARAM_FORM_UNSPECIFIED }) {
+	if slices.ContainsFunc(params, dependsOnColumn) {
 		return params
 	}
 	return nil
+}
+
+func dependsOnColumn(p *queryv1.Param) bool {
+	return p.GetForm() != queryv1.ParamForm_PARAM_FORM_UNSPECIFIED && p.GetForm() != queryv1.ParamForm_PARAM_FORM_INTERVAL
 }
 
 // withForms returns c with the values that its parameters have in s.
@@ -190,7 +194,7 @@ func (f *paramForms) place(node *ast.Node, c *catalog.Column) error {
 		f.placed[n-1] = c
 		return nil
 	}
-	if f.sent[n-1].GetForm() == queryv1.ParamForm_PARAM_FORM_UNSPECIFIED {
+	if !dependsOnColumn(f.sent[n-1]) {
 		return nil
 	}
 	if before := f.placed[n-1]; before != nil && before.Type != c.Type {

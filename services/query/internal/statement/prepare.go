@@ -23,6 +23,8 @@ type Prepared struct {
 	Command string
 	// Params are the types that the parameters stand for; the zero type where nothing tells.
 	Params []catalog.Type
+	// Inferred has PostgreSQL's OIDs for some parameters that have no type in Params, and 0 for the others. It may be nil.
+	Inferred []uint32
 	// Schema is as Describe returns it. Returning is that of the rows of RETURNING, nil without it.
 	Schema, Returning *arrow.Schema
 	// Copy is set for COPY.
@@ -64,8 +66,10 @@ func (e *Executor) Prepare(ctx context.Context, t *queryv1.StatementTicket) (*Pr
 	if out.Schema, err = e.Describe(ctx, t); err != nil {
 		return nil, err
 	}
+	ctx, cancel := e.withTimeout(ctx)
+	defer cancel()
 	err = e.Catalog.CatchUp(ctx, func() error { return e.describeWrite(ctx, t, out) })
-	return out, err
+	return out, timeoutError(ctx, err)
 }
 
 // describeWrite finds the types of parameters, and the rows of RETURNING.
@@ -90,6 +94,9 @@ func (e *Executor) describeWrite(ctx context.Context, t *queryv1.StatementTicket
 		if tree := sqlfront.TreeOf(statement); tree != nil {
 			declaredTypes(tree.Stmt, out.Params)
 		}
+	}
+	if query, ok := s.(*sqlfront.Select); ok {
+		return e.inferParams(ctx, c, query, out)
 	}
 	if _, ok := s.(*sqlfront.Ack); ok { // which changes something, so that its rows are no stream, as those of RETURNING
 		rows, err := systemtable.OneShot(topics.AckColumns, nil)

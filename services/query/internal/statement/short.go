@@ -53,8 +53,8 @@ func nameOf(req *queryv1.ExecuteRequest, params []datum.Datum) *handleName {
 	for i, p := range params {
 		name.kinds[i] = p.Kind()
 		switch req.GetParams()[i].GetForm() {
-		case queryv1.ParamForm_PARAM_FORM_UNSPECIFIED:
-		case queryv1.ParamForm_PARAM_FORM_BASE64:
+		case queryv1.ParamForm_PARAM_FORM_UNSPECIFIED, queryv1.ParamForm_PARAM_FORM_INTERVAL:
+		case queryv1.ParamForm_PARAM_FORM_BASE64, queryv1.ParamForm_PARAM_FORM_ARRAY:
 			name.base64 = true
 		default:
 			return nil
