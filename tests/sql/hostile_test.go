@@ -35,6 +35,8 @@ func TestDeepStatementsRun(t *testing.T) {
 		{"between", "SELECT " + nest(30, "(", "id = 1", " BETWEEN true AND true)") + " FROM t", "true"},
 		{"additions", "SELECT sum(id" + strings.Repeat(" + 1", 890) + ") FROM t", "891"},
 		{"derived tables", "SELECT id FROM " + nest(40, "(SELECT id + id - id AS id FROM ", "t", ") s") + " WHERE id = 1", "1"},
+		{"condition over a union", "SELECT count(*) FROM (SELECT id FROM t" + strings.Repeat(" UNION ALL SELECT 1", 300) + ") u WHERE id IN (1" +
+			strings.Repeat(", 2", 9000) + ")", "301"},
 		{"common table expressions", chain + " SELECT id FROM c40", "1"},
 	} {
 		if got := resultText(t, run(t, c, alice, tt.sql)); !strings.HasSuffix(got, "\n"+tt.want+"\n") {
@@ -67,6 +69,30 @@ func TestLargeStatementsAreRefused(t *testing.T) {
 	}
 	// The refused statements have returned their memory.
 	run(t, c, alice, "SELECT length(string_agg(body, '')) FROM t")
+}
+
+// The plans of these statements would be far larger or deeper than their text.
+func TestLargePlansAreRefused(t *testing.T) {
+	c := cluster.Start(t)
+	wide := " FROM (SELECT 1" + strings.Repeat(", 1", 1500) + ") t"
+	chain := "WITH c0 AS (SELECT 1 AS n)"
+	for i := range 30 {
+		chain += fmt.Sprintf(", c%d AS (SELECT %s(SELECT n FROM c%d) AS n)", i+1, strings.Repeat("- ", 200), i)
+	}
+	for name, sql := range map[string]string{
+		"expanded rows":  "SELECT " + nest(40, "ROW((", "ROW(1, 2)", ").*)"),
+		"whole rows":     "SELECT coalesce(t" + strings.Repeat(", t", 1000) + ") IS NULL" + wide,
+		"converted rows": "SELECT cardinality(ARRAY[t" + strings.Repeat(", NULL", 1000) + "])" + wide,
+		"null test":      "SELECT t IS NULL" + wide,
+		"named windows": "SELECT " + nest(30, "(SELECT sum(1) OVER w + count(*) OVER w WINDOW w AS (ORDER BY ", "1",
+			" + length('"+strings.Repeat("x", 20000)+"')))"),
+		"grouping sets": "SELECT 1 FROM (SELECT 1 AS n) t GROUP BY CUBE (n" + strings.Repeat(", n", 11) + "), (n" + strings.Repeat(", n", 500) + ")",
+		"depth":         chain + " SELECT n FROM c30",
+	} {
+		if err := execute(t, c, alice, sql); !dberr.Is(err, dberr.LimitExceeded) || !strings.Contains(err.Error(), "too complex") {
+			t.Errorf("%s: got %v, want LimitExceeded", name, err)
+		}
+	}
 }
 
 // Each of these would run for hours. If one ignored its timeout, the test would not end.

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// chunkBytes is the unit in which a store allocates memory for strings. A cached plan keeps one chunk.
+	// chunkBytes is the largest unit in which a store allocates memory for strings. Chunks start small and double,
+	// because a plan can have thousands of stores with one value each. A cached plan keeps one chunk.
 	chunkBytes = 16 << 10
 	// cellBytes is charged for each stored value: a Datum, and as much again for the growth of its slice.
 	cellBytes = 2 * int(unsafe.Sizeof(datum.Datum{}))
@@ -49,7 +50,7 @@ func (s *store) add(row []datum.Datum) error {
 		case n > chunkBytes/8:
 			d = d.Clone()
 		case n > cap(s.chunk)-len(s.chunk):
-			d, s.chunk = d.CopyTo(make([]byte, 0, chunkBytes))
+			d, s.chunk = d.CopyTo(make([]byte, 0, min(2*max(cap(s.chunk), n), chunkBytes)))
 		default:
 			d, s.chunk = d.CopyTo(s.chunk)
 		}

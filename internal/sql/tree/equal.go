@@ -5,13 +5,16 @@ import (
 )
 
 // Equal reports whether two expressions are written alike, as GROUP BY and DISTINCT require. Two subqueries are equal
-// only if they are the same one.
+// only if they are the same one, or have the same number in Index.
 func Equal(a, b *Expr) bool { return equal(a, b, nil) }
 
 // equal compares under a renaming of the slots that the expressions bind themselves.
 func equal(a, b *Expr, renamed [][2]Slot) bool {
 	if a == b || a == nil || b == nil {
 		return a == b
+	}
+	if a.Query != nil && b.Query != nil && a.Index > 0 {
+		return a.Index == b.Index && a.Type.Equal(b.Type)
 	}
 	if a.Op != b.Op || a.Value != b.Value || a.Index != b.Index || a.Func != b.Func || a.Query != b.Query || len(a.Args) != len(b.Args) {
 		return false

@@ -63,7 +63,8 @@ const (
 	AnyElement ExprOp = "anyelement"
 
 	// The subqueries run Query and evaluate Args[0] for its rows: Scalar for the only row, ArrayOf for all rows, and
-	// AnyRow as a condition. InRows tests whether Args[1] equals Args[0] for a row. Exists has no Args.
+	// AnyRow as a condition. InRows tests whether Args[1] equals Args[0] for a row. Exists has no Args. Index, if
+	// it is not zero, is shared by the subqueries that are written alike.
 	Scalar  ExprOp = "scalar"
 	ArrayOf ExprOp = "arrayof"
 	AnyRow  ExprOp = "anyrow"

@@ -96,6 +96,10 @@ type binder struct {
 	// owners has the query level that each slot belongs to.
 	owners []*level
 	steps  int
+	// parts and depth are limited in size.go.
+	parts, depth int
+	// subqueries numbers the subqueries that are written alike.
+	subqueries map[writtenSubquery]int
 	// literals are the positions of the string literals, for the errors of reading them as another type.
 	literals map[*tree.Expr]int32
 }
@@ -119,7 +123,7 @@ func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 		b.out.Columns[0].Origin = &catalog.Column{Type: catalog.Type{Kind: catalog.BigInt}, NotNull: true}
 	}
 	b.out.Plan.Root, b.out.Plan.Slots = r.node, len(b.owners)
-	return b.out, nil
+	return b.out, checkSize(b.out.Plan)
 }
 
 // countsTable reports whether a query is SELECT count(*) FROM table, which released versions describe as NOT NULL.

@@ -15,10 +15,14 @@ import (
 
 // expr binds an expression. A string literal, NULL or a text parameter still has the unknown type.
 func (b *binder) expr(s *scope, n *pg.Node) (*tree.Expr, error) {
-	if err := b.step(); err != nil {
+	defer b.ascend()
+	if err := b.descend(); err != nil {
 		return nil, err
 	}
 	e, err := b.dispatch(s, n)
+	if err == nil {
+		err = b.grow(e.Weight())
+	}
 	if err != nil {
 		return nil, b.within(err, n)
 	}
@@ -35,7 +39,7 @@ func (b *binder) dispatch(s *scope, n *pg.Node) (*tree.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.expr, nil
+		return c.expr, b.grow(c.expr.Size() - c.expr.Weight())
 	case *pg.Node_AConst:
 		return literal(e.AConst)
 	case *pg.Node_ParamRef:
@@ -158,11 +162,11 @@ func (b *binder) nullTest(s *scope, test *pg.NullTest) (*tree.Expr, error) {
 		return negatedIf(negate, tree.NewCondition(tree.IsNull, e)), nil
 	}
 	return b.once(e, func(row *tree.Expr) (*tree.Expr, error) {
-		all := tree.NewCondition(tree.And)
-		for _, field := range fields(row) {
+		all, columns := tree.NewCondition(tree.And), fields(row)
+		for _, field := range columns {
 			all.Args = append(all.Args, negatedIf(negate, tree.NewCondition(tree.IsNull, field.expr)))
 		}
-		return all, nil
+		return all, b.growBy(columns)
 	})
 }
 

@@ -101,6 +101,9 @@ func (b *binder) derived(s *scope, r *relation, name string, alias *pg.Alias) (s
 			c.origin = nil
 		}
 	}
+	if s.level.hasGroupingSets {
+		separate(r.columns)
+	}
 	marker := &column{expr: tree.NewConst(datum.Bool(true), types.Bool)}
 	b.materialize(r, append(slices.Clip(r.columns), marker), s.level)
 	for _, c := range r.columns { // a subquery's columns count as computed, but those of pg_catalog keep their special types
@@ -109,6 +112,20 @@ func (b *binder) derived(s *scope, r *relation, name string, alias *pg.Alias) (s
 		}
 	}
 	return b.aliased(r.node, &item{alias: name, columns: r.columns, present: marker.expr}, alias)
+}
+
+// separate makes materialize copy a slot that several columns show, as a grouping set may set only one of them to NULL.
+func separate(columns []*column) {
+	var seen tree.SlotSet
+	for _, c := range columns {
+		switch {
+		case c.expr.Op != tree.Column:
+		case seen.Has(c.expr.Slot):
+			c.expr = &tree.Expr{Op: tree.Relabel, Type: c.expr.Type, Args: []*tree.Expr{c.expr}}
+		default:
+			seen.Add(c.expr.Slot)
+		}
+	}
 }
 
 // aliased applies AS name (columns).

@@ -106,6 +106,9 @@ func (g *grouping) rewrite(e **tree.Expr) {
 		if g.err = cmp.Or(g.err, g.b.step()); g.err != nil {
 			return part
 		}
+		if part.Op == tree.Const && part != *e { // it keeps its value where a grouping set leaves out an equal key
+			return part
+		}
 		if i := slices.IndexFunc(g.node.Keys, func(key *tree.Expr) bool { return tree.Equal(key, part) }); i >= 0 {
 			return tree.NewColumn(g.node.Slots[i], part.Type)
 		}

@@ -38,6 +38,11 @@ func (g *grouping) sets(sel *selection, list []*pg.Node) (keySets, error) {
 		var next keySets
 		for _, left := range product {
 			for _, right := range factor {
+				if len(product)*len(factor) > 1 {
+					if err := g.b.grow(len(left) + len(right)); err != nil {
+						return nil, err
+					}
+				}
 				next = append(next, append(slices.Clip(left), right...))
 			}
 		}
@@ -68,10 +73,16 @@ func (g *grouping) termSets(sel *selection, n *pg.Node) (keySets, error) {
 		}
 		switch set.GetKind() {
 		case pg.GroupingSetKind_GROUPING_SET_ROLLUP:
+			if err := g.b.grow(len(out[0]) + len(inner[0])); err != nil {
+				return nil, err
+			}
 			out = slices.Insert(out, 0, slices.Concat(out[0], inner[0]))
 		case pg.GroupingSetKind_GROUPING_SET_CUBE:
 			var doubled keySets
 			for _, without := range out {
+				if err := g.b.grow(len(without) + len(inner[0])); err != nil {
+					return nil, err
+				}
 				doubled = append(doubled, slices.Concat(without, inner[0]), without)
 			}
 			out = doubled

@@ -75,6 +75,9 @@ type level struct {
 	allowsWindows, allowsSets bool
 	// showsSystem says that a star includes the system columns, as it does in the result of the statement itself.
 	showsSystem bool
+	// comparesExprs says that GROUP BY or DISTINCT looks for equal expressions, and hasGroupingSets that the query has
+	// ROLLUP, CUBE or GROUPING SETS.
+	comparesExprs, hasGroupingSets bool
 
 	// reads has the position at which each column is first read outside of aggregates, for the error of an ungrouped one.
 	reads map[tree.Slot]int32
@@ -255,5 +258,5 @@ func (b *binder) star(s *scope, ref *pg.ColumnRef) ([]*column, error) {
 			out = append(out, &column{name: c.name, expr: c.expr, origin: c.origin})
 		}
 	}
-	return out, nil
+	return out, b.growBy(out)
 }

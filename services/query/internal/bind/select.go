@@ -37,10 +37,13 @@ func (b *binder) query(q *pg.SelectStmt, parent *scope) (r *relation, err error)
 	if q == nil {
 		return nil, dberr.New(dberr.InvalidSQL, "a subquery must be a SELECT")
 	}
-	if err := b.step(); err != nil {
+	defer b.ascend()
+	if err := b.descend(); err != nil {
 		return nil, err
 	}
 	s := newLevel(parent)
+	s.level.comparesExprs = len(q.GetGroupClause())+len(q.GetDistinctClause()) > 0
+	s.level.hasGroupingSets = slices.ContainsFunc(q.GetGroupClause(), func(n *pg.Node) bool { return n.GetGroupingSet() != nil })
 	stores, err := b.withClause(s, q)
 	if err != nil {
 		return nil, err
@@ -177,7 +180,7 @@ func (b *binder) target(s *scope, n *pg.Node) ([]*column, error) {
 		if err != nil {
 			return nil, err
 		}
-		return []*column{{name: ast.ResultName(n), expr: c.expr, origin: c.origin}}, b.step()
+		return []*column{{name: ast.ResultName(n), expr: c.expr, origin: c.origin}}, b.grow(c.expr.Size())
 	}
 	if path := n.GetAIndirection().GetIndirection(); len(path) > 0 && path[len(path)-1].GetAStar() != nil {
 		row, err := b.indirection(s, n.GetAIndirection().GetArg(), path[:len(path)-1])
@@ -187,7 +190,8 @@ func (b *binder) target(s *scope, n *pg.Node) ([]*column, error) {
 		if !row.Type.Is(types.Record) || row.HasSubquery() {
 			return nil, b.unsupported(ast.Location(n), "expanding this expression with .*")
 		}
-		return fields(row), nil
+		columns := fields(row)
+		return columns, b.growBy(columns)
 	}
 	e, err := b.expr(s, n)
 	return []*column{{name: ast.ResultName(n), expr: e}}, err

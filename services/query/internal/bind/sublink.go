@@ -1,7 +1,11 @@
 package bind
 
 import (
+	"cmp"
+	"crypto/sha256"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -15,6 +19,53 @@ func (b *binder) subLink(s *scope, link *pg.SubLink) (*tree.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	e, err := b.subqueryExpr(s, link, r)
+	if err != nil || !s.level.comparesExprs {
+		return e, err
+	}
+	number, err := b.subqueryNumber(s, link)
+	e.Walk(func(part *tree.Expr) {
+		if part.Query == r.node {
+			part.Index = number
+		}
+	})
+	return e, err
+}
+
+// writtenSubquery is a subquery's scope and the hash of its parse tree.
+type writtenSubquery struct {
+	scope *scope
+	hash  [sha256.Size]byte
+}
+
+// subqueryNumber is the same for the subqueries of a scope that are written alike, which makes them tree.Equal.
+func (b *binder) subqueryNumber(s *scope, link *pg.SubLink) (_ int, err error) {
+	unplaced := proto.Clone(link)
+	ast.Walk(unplaced, func(m proto.Message) bool {
+		if location := m.ProtoReflect().Descriptor().Fields().ByName("location"); location != nil {
+			m.ProtoReflect().Clear(location)
+		}
+		err = cmp.Or(err, b.step())
+		return err == nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(unplaced)
+	if err != nil {
+		return 0, dberr.New(dberr.Internal, "encode a subquery: %w", err)
+	}
+	key := writtenSubquery{s, sha256.Sum256(encoded)}
+	if b.subqueries == nil {
+		b.subqueries = map[writtenSubquery]int{}
+	}
+	if b.subqueries[key] == 0 {
+		b.subqueries[key] = len(b.subqueries) + 1
+	}
+	return b.subqueries[key], nil
+}
+
+func (b *binder) subqueryExpr(s *scope, link *pg.SubLink, r *relation) (*tree.Expr, error) {
 	kind := link.GetSubLinkType()
 	switch kind {
 	case pg.SubLinkType_EXISTS_SUBLINK:

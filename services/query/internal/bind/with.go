@@ -175,6 +175,11 @@ func (b *binder) recursiveQuery(self cte, q *pg.SelectStmt) (*relation, error) {
 		r.node.Exprs = append(r.node.Exprs, e)
 	}
 	r.node.Inputs, r.node.Store = []*tree.Node{first.node, step.node}, self.store.Slot
+	if !step.node.Outer(r.node.Exprs[len(r.columns):]...).Has(r.node.Store) { // an inner WITH hides the name
+		if r.node.Op, r.node.Store = tree.Append, 0; !q.GetAll() {
+			r.node = distinct(r.node, r.columns)
+		}
+	}
 	return r, nil
 }
 

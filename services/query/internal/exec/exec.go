@@ -164,8 +164,13 @@ func (r *Runner) Explain(ctx context.Context, env plan.Env, sel *sqlfront.Select
 	if err != nil {
 		return nil, err
 	}
-	return explain.Lines(explain.Input{Query: p.Query, Beside: req != nil, Analytic: r.usesDuckDB(ctx, p), Shards: state.Shards.Shards(),
-		Value: func(e *tree.Expr) (datum.Datum, bool) { return fixedValue(ctx, &env, e) }}), nil
+	var lines []string
+	guarded(&err, func() error {
+		lines = explain.Lines(explain.Input{Query: p.Query, Beside: req != nil, Analytic: r.usesDuckDB(ctx, p), Shards: state.Shards.Shards(),
+			Value: func(e *tree.Expr) (datum.Datum, bool) { return fixedValue(ctx, &env, e) }})
+		return nil
+	})
+	return lines, err
 }
 
 // ScanTable reads what the caller sees of a table; the request holds what to read, and is addressed here. UPDATE

@@ -83,12 +83,12 @@ func (x *localExecution) end() {
 	}
 }
 
-// guarded turns a panic in a function or an operator into an error of its statement.
+// guarded turns a panic in planning, a function or an operator into an error of its statement.
 func guarded(err *error, f func() error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			slog.Error("a plan panicked", "cause", cause, "stack", string(debug.Stack()))
-			*err = dberr.New(dberr.Internal, "the execution of the statement failed: %v", cause)
+			*err = dberr.New(dberr.Internal, "internal fault in the statement: %v", cause)
 		}
 	}()
 	*err = f()

@@ -74,7 +74,11 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 	p, ok := r.prepared.Get(key)
 	if !ok || !p.current(state) {
 		var err error
-		if p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, key); err != nil {
+		guarded(&err, func() (err error) {
+			p, err = newPrepared(ctx, r.bindInput(state, env, sel), sel, key)
+			return err
+		})
+		if err != nil {
 			return nil, err
 		}
 		if key.text != "" && len(key.text) <= preparedTextMax && p.Plan.Slots <= preparedSlotsMax {

@@ -45,7 +45,11 @@ func fixedValue(ctx context.Context, env *plan.Env, e *tree.Expr) (d datum.Datum
 	}
 	functions := functionEnv(ctx, env)
 	functions.Budget = previewMemory.Begin("")
-	d, err := eval.Once(e, functions, env.Params)
+	var err error
+	guarded(&err, func() (err error) {
+		d, err = eval.Once(e, functions, env.Params)
+		return err
+	})
 	return d, err == nil
 }
 

@@ -24,7 +24,7 @@ type member struct {
 // condition is a condition of the joins, with the slots of the members that it reads.
 type condition struct {
 	expr  *tree.Expr
-	reads tree.SlotSet
+	reads []tree.Slot
 }
 
 type joinGraph struct {
@@ -43,7 +43,7 @@ func (o *optimizer) joins(n *tree.Node, d demand) (_ *tree.Node, ordered bool) {
 	g := &joinGraph{optimizer: o, all: n.Defined()}
 	movable, volatile := partition(g.flatten(n, d.conditions), func(c *tree.Expr) bool { return !c.Volatile() })
 	for _, c := range movable {
-		g.conditions = append(g.conditions, condition{c, g.within(tree.Outer(c))})
+		g.conditions = append(g.conditions, condition{c, g.within(tree.Outer(c)).List()})
 	}
 	sequence := g.bestSequence(d)
 	var joined tree.SlotSet
@@ -96,9 +96,9 @@ func rejectsNull(c *tree.Expr, slots tree.SlotSet) bool {
 
 // applicable returns the conditions that can be evaluated once m is joined, and not before.
 func (g *joinGraph) applicable(joined tree.SlotSet, m *member, isFirst bool) (list []*tree.Expr) {
-	available := joined.Union(m.defines)
+	missing := func(slot tree.Slot) bool { return !joined.Has(slot) && !m.defines.Has(slot) }
 	for _, c := range g.conditions {
-		if (isFirst || c.reads.Meets(m.defines)) && c.reads.Without(available).Empty() {
+		if (isFirst || slices.ContainsFunc(c.reads, m.defines.Has)) && !slices.ContainsFunc(c.reads, missing) {
 			list = append(list, c.expr)
 		}
 	}

@@ -31,6 +31,8 @@ type optimizer struct {
 	planned map[*tree.Expr]bool
 	// slots is the size of the frame.
 	slots *int
+	// copied is the size of the conditions that were repeated for the inputs of unions.
+	copied int
 }
 
 // Query rewrites the plan of q in place.
@@ -253,6 +255,18 @@ func (o *optimizer) aggregate(n *tree.Node, d demand) *tree.Node {
 	return filter(n, above)
 }
 
+// copiedMax keeps a long condition over a long union from making a plan as large as their product.
+const copiedMax = 1 << 17
+
+func (o *optimizer) mayCopy(e *tree.Expr) bool {
+	size := e.Size()
+	if o.copied+size > copiedMax {
+		return false
+	}
+	o.copied += size
+	return true
+}
+
 // union gives each input of a UNION ALL the conditions, written in terms of its own columns.
 func (o *optimizer) union(n *tree.Node, d demand) *tree.Node {
 	plain := func(e *tree.Expr) bool { return e.Unlabeled().Op == tree.Column || e.Op == tree.Const }
@@ -263,7 +277,7 @@ func (o *optimizer) union(n *tree.Node, d demand) *tree.Node {
 				return false
 			}
 		}
-		return repeatable(c)
+		return repeatable(c) && o.mayCopy(c)
 	})
 	for i := range n.Inputs {
 		branch := demand{repeated: d.repeated, anyOrder: d.anyOrder}
