@@ -31,7 +31,7 @@ type optimizer struct {
 	planned map[*tree.Expr]bool
 	// slots is the size of the frame.
 	slots *int
-	// copied is the size of the conditions that were repeated for the inputs of unions.
+	// copied is the size of the conditions that were repeated, as for the inputs of a union.
 	copied int
 }
 

@@ -178,6 +178,7 @@ func (o *optimizer) scan(n *tree.Node, d demand) (_ *tree.Node, ordered bool) {
 		rest = conditions
 	}
 	n.Scan.Terms, n.Scan.AnyOf = terms, s.alternatives(terms, rest)
+	o.guard(s, probes, d.conditions)
 	exact := d.exact && d.limit != nil && len(rest) == 0 && len(keys) == 0 && o.oneSource(s, terms)
 	if order := o.columnOrder(s, terms, d.order); order != nil && len(order) <= scanOrderMax && (exact || s.path(terms, order).ordered) {
 		n.Scan.Order, ordered = order, true
@@ -194,6 +195,25 @@ func (o *optimizer) scan(n *tree.Node, d demand) (_ *tree.Node, ordered bool) {
 	}
 	correlated, own := partition(rest, func(c *tree.Expr) bool { return !tree.Outer(c).Without(s.slots).Empty() })
 	return filter(&tree.Node{Op: tree.Hash, Inputs: []*tree.Node{filter(n, own)}, Keys: keys, Exprs: probes}, correlated), ordered
+}
+
+// guard keeps the values that are computed from an outer row from failing where a condition on that row excludes it, as
+// in outer.n <> 0 AND id = 10 / outer.n. They are NULL then, which matches no row.
+func (o *optimizer) guard(s scanned, probes, conditions []*tree.Expr) {
+	guards, _ := partition(conditions, func(c *tree.Expr) bool {
+		reads := tree.Outer(c)
+		return !reads.Empty() && !reads.Meets(s.slots) && repeatable(c)
+	})
+	if len(guards) == 0 {
+		return
+	}
+	passes := tree.NewCondition(tree.And, guards...)
+	protect := func(value **tree.Expr) {
+		if e := *value; e.Unlabeled().Op != tree.Column && !tree.Outer(e).Empty() && o.mayCopy(passes) {
+			*value = &tree.Expr{Op: tree.Case, Type: e.Type, Args: []*tree.Expr{passes, e, tree.NewConst(datum.Null, e.Type)}}
+		}
+	}
+	(&tree.Node{Scan: s.Scan, Exprs: probes}).EachExpr(protect)
 }
 
 // sortedByKey restores the order of the primary key, which a table's rows have without ORDER BY, for rows that come from
