@@ -128,7 +128,7 @@ func (w *window) bound(unit string, b tree.Bound, offset datum.Datum, isEnd bool
 	case b.Unbounded:
 		return w.end, nil
 	case unit == "range" && b.Offset != nil && !w.sortedRow(w.at)[w.partitionKeys].IsNull():
-		return w.searchValue(offset, after)
+		return w.searchValue(offset, b.Preceding, after)
 	}
 	distance := 0
 	if b.Offset != nil && unit != "range" {
@@ -149,11 +149,13 @@ var errFrameOffset = dberr.New(dberr.InvalidArgument, "the offset of a window fr
 	With(dberr.FieldState, "22013")
 
 // searchValue finds the first row whose sort key is not before a value, or with after = 1 the first one behind it.
-func (w *window) searchValue(value datum.Datum, after int) (int, error) {
-	if value.IsNull() {
+func (w *window) searchValue(value datum.Datum, preceding bool, after int) (int, error) {
+	key := w.order.keys[w.partitionKeys]
+	// The value is the row's own key plus or minus the offset, so a negative offset puts it on the wrong side.
+	side, _ := datum.Compare(value, w.sortedRow(w.at)[w.partitionKeys])
+	if value.IsNull() || side != 0 && side < 0 == (preceding == key.Descending) {
 		return 0, errFrameOffset
 	}
-	key := w.order.keys[w.partitionKeys]
 	return w.begin + sort.Search(w.end-w.begin, func(i int) bool {
 		order, ok := datum.Compare(w.sortedRow(w.begin + i)[w.partitionKeys], value)
 		if !ok {

@@ -2,6 +2,7 @@ package bind
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -74,8 +75,11 @@ func (b *binder) withClause(s *scope, q *pg.SelectStmt) (stores []*tree.Node, er
 	}
 	s.ctes = map[string]*cte{}
 	earlier := &scope{parent: s.parent, level: s.level}
-	for _, n := range with.GetCtes() {
-		d := n.GetCommonTableExpr()
+	definitions, err := b.inBindingOrder(with)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range definitions {
 		name, c := d.GetCtename(), &cte{definition: d, scope: earlier}
 		if s.ctes[name] != nil {
 			return nil, b.errorAt(dberr.InvalidSQL, "42712", d.GetLocation(), "WITH query name \"%s\" specified more than once", name)
@@ -98,6 +102,32 @@ func (b *binder) withClause(s *scope, q *pg.SelectStmt) (stores []*tree.Node, er
 		s.ctes[name], earlier = c, &scope{parent: earlier, level: s.level, ctes: map[string]*cte{name: c}}
 	}
 	return stores, nil
+}
+
+// inBindingOrder lists the queries of a WITH. With RECURSIVE a query may read a later one, which then comes before it.
+func (b *binder) inBindingOrder(with *pg.WithClause) (ordered []*pg.CommonTableExpr, err error) {
+	byName, visited := map[string]*pg.CommonTableExpr{}, map[*pg.CommonTableExpr]bool{}
+	for _, n := range with.GetCtes() {
+		byName[n.GetCommonTableExpr().GetCtename()] = n.GetCommonTableExpr()
+	}
+	var visit func(d *pg.CommonTableExpr)
+	visit = func(d *pg.CommonTableExpr) {
+		if d == nil || visited[d] || err != nil {
+			return
+		}
+		if visited[d] = true; with.GetRecursive() {
+			var own usage
+			own, err = b.usageOf(d.GetCtequery())
+			for _, name := range slices.Sorted(maps.Keys(own.references)) {
+				visit(byName[name])
+			}
+		}
+		ordered = append(ordered, d)
+	}
+	for _, n := range with.GetCtes() {
+		visit(n.GetCommonTableExpr())
+	}
+	return ordered, err
 }
 
 func (b *binder) cteQuery(c *cte, q *pg.SelectStmt) (*relation, error) {
