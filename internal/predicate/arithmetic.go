@@ -124,8 +124,6 @@ func intOperation(op byte, x, y int64, t catalog.Type) (int64, error) {
 	return d.AsInt(), err
 }
 
-func multiply(x, y int64, t catalog.Type) (int64, error) { return intOperation('*', x, y, t) }
-
 func floatArithmetic(op byte, a, b *node) *node {
 	t := doubleType
 	if a.typ.Kind == catalog.Float && b.typ.Kind == catalog.Float {

@@ -22,7 +22,7 @@ type Input struct {
 	Beside bool
 	// Analytic says that DuckDB computes a part of it if the tables are large.
 	Analytic bool
-	Shards uint32
+	Shards   uint32
 	// Value evaluates an expression that depends on no row; ok is false for others.
 	Value func(e *tree.Expr) (d datum.Datum, ok bool)
 }

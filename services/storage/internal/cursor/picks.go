@@ -48,7 +48,8 @@ func (p *picks) collectFrom(c *Cursor, path *path) (err error) {
 	} else {
 		err = c.entries.start(c, path)
 	}
-	for ok := true; err == nil; {
+	for err == nil {
+		var ok bool
 		if path.Index == nil {
 			ok, err = c.rows.next(c)
 		} else {
