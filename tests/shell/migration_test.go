@@ -1,10 +1,15 @@
 package shelltest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	neturl "net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -241,22 +246,41 @@ func TestMigrationsAtOnce(t *testing.T) {
 
 // TestInterruptedMigration: a run that was killed is seen, and another one goes on behind what it has done. A run that only seemed to be dead does no harm.
 func TestInterruptedMigration(t *testing.T) {
-	url := "http://" + start(t).Gateway.HTTPAddr().String()
+	// A proxy holds back the third statement of a migration until the test releases it or its client is gone.
+	server := httputil.NewSingleHostReverseProxy(&neturl.URL{Scheme: "http", Host: start(t).Gateway.HTTPAddr().String()})
+	held := make(chan chan struct{}, 1)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return
+		}
+		if r.Body = io.NopCloser(bytes.NewReader(body)); bytes.Contains(body, []byte("held_back")) {
+			release := make(chan struct{})
+			held <- release
+			select {
+			case <-release:
+			case <-r.Context().Done():
+				return
+			}
+		}
+		server.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	url := proxy.URL
 	f := projectOf(t, "cut", url, tokenOf(t, url))
-	const long = "SELECT count(*) FROM generate_series(1, 1000000000) a, generate_series(1, 1000) b;"
-	begin := func(id, slow string) *exec.Cmd {
-		f.write("kalam/migrations/"+id+".sql", "CREATE SHARED TABLE t_"+id+" (n INT); INSERT INTO t_"+id+" VALUES (1);"+slow+" INSERT INTO t_"+id+" VALUES (2);")
-		run := f.command(t.Context(), "db", "migrate")
+	begin := func(id string) (run *exec.Cmd, release chan struct{}) {
+		f.write("kalam/migrations/"+id+".sql",
+			"CREATE SHARED TABLE t_"+id+" (n INT); INSERT INTO t_"+id+" VALUES (1); SELECT 1 AS held_back; INSERT INTO t_"+id+" VALUES (2);")
+		run = f.command(t.Context(), "db", "migrate")
 		run.Stderr = new(strings.Builder)
 		if err := run.Start(); err != nil {
 			t.Fatal(err)
 		}
-		for !strings.Contains(f.kalam("migration", "status"), "2 of 4 statements are done") {
-			if t.Context().Err() != nil {
-				t.Fatal("it does not begin")
-			}
+		release = <-held
+		if out := f.kalam("migration", "status"); !strings.Contains(out, "2 of 4 statements are done") {
+			t.Fatal(out)
 		}
-		return run
+		return run, release
 	}
 	retry := func(id string) {
 		f.write("kalam/migrations/"+id+".sql", "CREATE SHARED TABLE t_"+id+" (n INT); INSERT INTO t_"+id+" VALUES (1); INSERT INTO t_"+id+" VALUES (2);")
@@ -267,7 +291,7 @@ func TestInterruptedMigration(t *testing.T) {
 			t.Errorf("%s has %s rows", id, rows)
 		}
 	}
-	dead := begin("killed", long)
+	dead, _ := begin("killed")
 	if err := dead.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -277,8 +301,9 @@ func TestInterruptedMigration(t *testing.T) {
 	}
 	retry("killed")
 
-	alive := begin("taken", strings.Replace(long, "1000) b", "5) b", 1))
+	alive, release := begin("taken")
 	retry("taken")
+	close(release)
 	if err := alive.Wait(); err == nil || !strings.Contains(fmt.Sprint(alive.Stderr), "has taken it over meanwhile") {
 		t.Errorf("%v: %s", err, alive.Stderr)
 	}
