@@ -101,7 +101,7 @@ func (w *Writer) Commit(ctx context.Context, tx *transaction.Transaction, return
 	repeated := requestid.Repeated(ctx)
 	req := tx.Request(requestid.From(ctx), repeated, returnRows)
 	if req == nil {
-		return &storagev1.WriteResponse{}, false, nil
+		return tx.Answered(&storagev1.WriteResponse{}), false, nil
 	}
 	resp, remembered, err = w.commit(ctx, req)
 	if err == nil {

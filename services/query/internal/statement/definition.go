@@ -342,7 +342,7 @@ func (t *openTransaction) commitDefined(ctx context.Context, tx *transaction.Tra
 		t.audit(nil)
 	}
 	tx.Depends(made.GetVersion())
-	resp, remembered := &storagev1.WriteResponse{}, false
+	resp, remembered := tx.Answered(&storagev1.WriteResponse{}), false
 	if tx.Writes() || tx.Acknowledges() {
 		if resp, remembered, err = e.Writer.Commit(ctx, tx, returnRows); err != nil {
 			t.audit(err)

@@ -277,16 +277,20 @@ func (t *Transaction) Follow(tables map[uint32]*catalog.Table, back bool) error 
 // gone reports whether the transaction itself has dropped a table.
 func (t *Transaction) gone(table uint32) bool { return t.defined != nil && t.defined[table] == nil }
 
-// Answered is the answer of a commit with a result for each write, also of those that were for tables that the transaction has dropped.
+// Answered completes the response of a commit with a result for each write that storage never saw: a write to a table
+// that the transaction has dropped, or a write without rows when no commit request was needed.
 func (t *Transaction) Answered(resp *storagev1.WriteResponse) *storagev1.WriteResponse {
-	if t.defined == nil || len(resp.GetResults()) == 0 {
+	if t.defined == nil {
 		return resp
 	}
 	out, next := &storagev1.WriteResponse{Durability: resp.GetDurability(), Position: resp.GetPosition()}, 0
 	for _, w := range t.writes {
-		if t.gone(w.GetTableId()) {
+		if t.gone(w.GetTableId()) || len(resp.GetResults()) == 0 && len(w.GetRows()) == 0 {
 			out.Results = append(out.Results, &storagev1.TableWriteResult{RowsAffected: uint64(len(w.GetRows())), Rows: w.GetRows(), Seqs: make([]uint64, len(w.GetRows()))})
 			continue
+		}
+		if next == len(resp.GetResults()) {
+			return resp
 		}
 		out.Results = append(out.Results, resp.GetResults()[next])
 		next++
