@@ -100,6 +100,8 @@ type binder struct {
 	parts, depth int
 	// subqueries numbers the subqueries that are written alike.
 	subqueries map[writtenSubquery]int
+	// counters are the bigints that ranks and series generate. Released versions type a sum over them as a bigint.
+	counters tree.SlotSet
 	// literals are the positions of the string literals, for the errors of reading them as another type.
 	literals map[*tree.Expr]int32
 }

@@ -31,7 +31,7 @@ func (b *binder) functionCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 		return b.aggregateCall(s, f)
 	}
 	if (name == "ifnull" || name == "nvl") && len(f.GetArgs()) == 2 && !hasAggregateSyntax(f) {
-		return b.sameType(s, tree.Coalesce, f.GetArgs())
+		return b.ifNull(s, f.GetArgs())
 	}
 	e, err := b.plainCall(s, f)
 	switch {
@@ -71,7 +71,7 @@ func (b *binder) plainCall(s *scope, f *pg.FuncCall, further ...*tree.Expr) (*tr
 	if t, isType, err := types.Named(name, nil); isType && err == nil && len(args) == 1 && len(builtin.Named(name)) == 0 {
 		return b.cast(args[0], t) // date(x)
 	}
-	if err := b.numberArguments(name, args); err != nil {
+	if err := b.numberArguments(name, f.GetArgs(), args); err != nil {
 		return nil, err
 	}
 	e, err := b.resolve(cmp.Or(name, strings.Join(ast.Names(f.GetFuncname()), ".")), append(args, further...), argNames, f.GetAggWithinGroup())

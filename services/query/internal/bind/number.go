@@ -2,6 +2,7 @@ package bind
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -39,12 +40,16 @@ func (b *binder) writtenCast(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 }
 
 // numberArguments gives types to the untyped arguments and the parameters of some calls, in place.
-func (b *binder) numberArguments(name string, args []*tree.Expr) (err error) {
+func (b *binder) numberArguments(name string, written []*pg.Node, args []*tree.Expr) (err error) {
 	isIntegerParam := func(e *tree.Expr) bool { return e.Op == tree.Param && e.Type.IsInteger() }
 	isWide := func(e *tree.Expr) bool { return e.Op != tree.Param && !e.Type.Is(types.Int2) && !e.Type.Is(types.Int4) }
 	switch {
 	case (name == "round" || name == "trunc") && len(args) == 2 && isUnknown(args[0]):
 		args[0], err = b.fromUnknown(args[0], types.DefaultNumeric)
+	case name == "sum" && len(args) == 1 && args[0].Type.Equal(types.Int8) && written[0].GetTypeCast() == nil:
+		if slots := tree.Outer(args[0]); !slots.Empty() && slots.Without(b.counters).Empty() {
+			args[0] = relabel(args[0], types.WideInt4.Computed())
+		}
 	case name == "generate_series" && !slices.ContainsFunc(args, isWide) && slices.ContainsFunc(args, func(e *tree.Expr) bool { return e.Op != tree.Param }):
 		// An integer parameter is a bigint, but generate_series(1, $1) returns integers.
 		for i := 0; i < len(args) && err == nil; i++ {
@@ -54,6 +59,22 @@ func (b *binder) numberArguments(name string, args []*tree.Expr) (err error) {
 		}
 	}
 	return err
+}
+
+// ifNull is COALESCE, except that an integer literal that fits takes the type of a smallint beside it.
+func (b *binder) ifNull(s *scope, list []*pg.Node) (*tree.Expr, error) {
+	args, err := b.exprs(s, list)
+	if err != nil {
+		return nil, err
+	}
+	for i, e := range args {
+		if c, other := list[i].GetAConst().GetIval(), args[1-i].Type; c != nil && other.Equal(types.Int2) &&
+			c.GetIval() >= math.MinInt16 && c.GetIval() <= math.MaxInt16 {
+			args[i] = relabel(e, other)
+		}
+	}
+	t, err := b.unify(args, "COALESCE")
+	return &tree.Expr{Op: tree.Coalesce, Type: t, Args: args}, err
 }
 
 // forUntyped returns the declaration for bigints, if there is one and all arguments are NULL or untyped parameters. It

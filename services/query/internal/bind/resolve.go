@@ -45,13 +45,23 @@ func (b *binder) resolve(name string, args []*tree.Expr, argNames []string, with
 		viable = slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return !c.accepts(level) })
 	}
 	chosen := best(slices.Clone(viable), isOperator(name))
-	if len(chosen) > 1 {
+	if len(chosen) > 1 && allReturnSameNull(chosen) {
+		chosen = chosen[:1]
+	} else if len(chosen) > 1 {
 		chosen = forUntyped(args, viable)
 	}
 	if len(chosen) != 1 {
 		return nil, b.noSuchFunction(name, args, len(viable) > 1)
 	}
 	return b.apply(chosen[0])
+}
+
+// allReturnSameNull reports whether a NULL literal makes the choice irrelevant, as in to_char(NULL, 'YYYY').
+func allReturnSameNull(list []*candidate) bool {
+	return slices.ContainsFunc(list[0].args, func(e *tree.Expr) bool { return e.Op == tree.Const && e.Value.IsNull() }) &&
+		!slices.ContainsFunc(list, func(c *candidate) bool {
+			return c.f.Eval == nil || c.f.CalledOnNull || c.f.ResultOf != nil || !c.f.Result.Equal(list[0].f.Result)
+		})
 }
 
 func isOperator(name string) bool { return strings.ContainsAny(name, "+-*/<>=~!@#%^&|`?") }

@@ -31,6 +31,9 @@ func (b *binder) functionsInFrom(s *scope, f *pg.RangeFunction) (source, error) 
 		}
 		value := b.newSlot(s.level, call.expr.Type)
 		r.node.Slots, r.node.Exprs = append(r.node.Slots, value.Slot), append(r.node.Exprs, call.expr)
+		if value.Type.Is(types.Int8) && (call.name == "range" || call.name == "generate_series") {
+			b.counters.Add(value.Slot)
+		}
 		if value.Type.Is(types.Record) {
 			r.columns = append(r.columns, fields(value)...)
 			continue

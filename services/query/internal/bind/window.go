@@ -126,7 +126,11 @@ func (b *binder) windowCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 	if i < 0 {
 		i, l.windows = len(l.windows), append(l.windows, n)
 	}
-	return b.addFold(l, l.windows[i], fold), nil
+	result := b.addFold(l, l.windows[i], fold)
+	if windowFunctions[fold.Name].result.Is(types.Int8) {
+		b.counters.Add(result.Slot)
+	}
+	return result, nil
 }
 
 func (b *binder) windowFold(s *scope, f *pg.FuncCall) (*tree.Fold, error) {
