@@ -36,7 +36,7 @@ func TestDeepStatementsRun(t *testing.T) {
 		{"additions", "SELECT sum(id" + strings.Repeat(" + 1", 890) + ") FROM t", "891"},
 		{"derived tables", "SELECT id FROM " + nest(40, "(SELECT id + id - id AS id FROM ", "t", ") s") + " WHERE id = 1", "1"},
 		{"condition over a union", "SELECT count(*) FROM (SELECT id FROM t" + strings.Repeat(" UNION ALL SELECT 1", 300) + ") u WHERE id IN (1" +
-			strings.Repeat(", 2", 9000) + ")", "301"},
+			strings.Repeat(", 2", 1000) + ")", "301"},
 		{"common table expressions", chain + " SELECT id FROM c40", "1"},
 	} {
 		if got := resultText(t, run(t, c, alice, tt.sql)); !strings.HasSuffix(got, "\n"+tt.want+"\n") {

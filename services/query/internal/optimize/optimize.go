@@ -256,7 +256,7 @@ func (o *optimizer) aggregate(n *tree.Node, d demand) *tree.Node {
 }
 
 // copiedMax keeps a long condition over a long union from making a plan as large as their product.
-const copiedMax = 1 << 17
+const copiedMax = 1 << 14
 
 func (o *optimizer) mayCopy(e *tree.Expr) bool {
 	size := e.Size()
