@@ -36,7 +36,7 @@ plant() {
 [ -n "$fits" ] || go build -tags duckdb_arrow -o "$work/robustness" "$root/tests/cmd/robustness"
 
 plant "acknowledged before a majority has it" storage/shard/write.go \
-  's/(s\.failing <- proposal\{[^\n]*\n)/$1\tpend.finish(nil)\n/' kill-storage,pause-storage
+  's/(future := s\.group\.Load\(\)\.Propose\(encoded\)\n)/$1\tpend.finish(nil)\n/' kill-storage,pause-storage
 plant "a transaction is committed though what it read has changed" storage/shard/write.go \
   's/s\.checkReads\(reads\)/s.checkReads(nil)/' kill-query
 plant "reads without asking whether it still leads" storage/raftgroup/verify.go \
