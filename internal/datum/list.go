@@ -37,7 +37,7 @@ func List(elements ...Datum) Datum {
 	return b.List()
 }
 
-// ConcatLists makes a list of the elements of a followed by those of b.
+// ConcatLists makes a list of the elements of a followed by the elements of b.
 func ConcatLists(a, b Datum) Datum { return Datum{kind: KindList, i: a.i + b.i, s: a.s + b.s} }
 
 // RepeatList makes a list of n copies of an element.

@@ -71,7 +71,7 @@ func exceeded(subject string, limit int64, advice string) error {
 type Statement struct {
 	pool    *Pool
 	account string
-	// used is what was charged; taken is what the pool has granted.
+	// used counts the bytes charged; taken counts the bytes that the pool has granted.
 	used, taken int64
 }
 

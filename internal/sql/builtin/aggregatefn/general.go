@@ -1,5 +1,5 @@
 // Package aggregatefn declares the aggregates that reduce values to a count, a sum, a statistic or one of the values.
-// Those that build strings, arrays or JSON are declared with their types.
+// Aggregates that build strings, arrays or JSON are declared with their types.
 package aggregatefn
 
 import (

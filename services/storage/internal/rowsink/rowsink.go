@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// ShortRowsMax and ShortBytesMax bound a single response. What was computed for a larger result is thrown away.
+	// ShortRowsMax and ShortBytesMax bound a single response. The rows computed for a larger result are discarded.
 	ShortRowsMax  = 1000
 	ShortBytesMax = 1 << 20
 
