@@ -103,13 +103,16 @@ func (f *logFile) there(err error) error {
 	if err != nil {
 		return err
 	}
-	now, err := os.Stat(f.path)
-	gone := errors.Is(err, fs.ErrNotExist)
-	if err == nil && os.SameFile(f.made, now) || err != nil && !gone {
+	if same, err := leadsTo(f.path, f.made); same || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err := f.dir.there(); err != nil {
 		return err
 	}
 	return dberr.New(dberr.Unavailable, "%s was removed while the node was writing to it: restore it, then restart", f.path)
+}
+
+func statLeadsTo(path string, file os.FileInfo) (bool, error) {
+	now, err := os.Stat(path)
+	return err == nil && os.SameFile(file, now), err
 }
