@@ -73,7 +73,11 @@ func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace stri
 	if err := d.mayAddChecks(id, t, s); err != nil {
 		return "", err
 	}
-	cmd, asking, what, err := d.changes(id, t, s)
+	changes, err := d.Changes(namespace, s)
+	if err != nil {
+		return "", err
+	}
+	cmd, asking, what, err := d.command(id, t, changes)
 	if err != nil {
 		return "", err
 	}
@@ -114,9 +118,9 @@ func (d *DDL) alterOnce(ctx context.Context, id catalog.Identity, namespace stri
 	return fmt.Sprintf("Table %s altered successfully: %s (version %d)", t.QualifiedName(), what, version), nil
 }
 
-// changes puts what a statement says into one command, and names it. The command is nil when nothing is left to do. asking is the change for which a job has
+// command puts what a statement says into one command, and names it. The command is nil when nothing is left to do. asking is the change for which a job has
 // to look at the rows: that makes a column NOT NULL, or adds a constraint.
-func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTable) (cmd, asking *catalogv1.AlterTable, what string, err error) {
+func (d *DDL) command(id catalog.Identity, t *catalog.Table, changes []Change) (cmd, asking *catalogv1.AlterTable, what string, err error) {
 	var parts []string
 	add := func(one *catalogv1.AlterTable, text string, asks bool) error {
 		parts = append(parts, text)
@@ -134,13 +138,13 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 		return nil
 	}
 	next := t // with the columns and constraints that the statement has added and dropped so far
-	for i := range s.Changes {
-		c := &s.Changes[i]
+	for i := range changes {
+		c := &changes[i]
 		if text := needless(t, c); text != "" {
 			parts = append(parts, text)
 			continue
 		}
-		if _, there := t.Column(changedDefault(c)); changedDefault(c) != "" && !there && len(s.Changes) > 1 {
+		if _, there := t.Column(changedDefault(c)); changedDefault(c) != "" && !there && len(changes) > 1 {
 			return nil, nil, "", dberr.New(dberr.ColumnNotFound, "Table %s has no column '%s': for a column that this statement adds, give the DEFAULT in ADD COLUMN",
 				t.QualifiedName(), changedDefault(c))
 		}
@@ -149,7 +153,7 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 				return nil, nil, "", err
 			}
 		}
-		if err := d.checkUnused(t, c); err != nil {
+		if err := d.checkUnused(t, &c.TableChange); err != nil {
 			return nil, nil, "", err
 		}
 		if c.Add != nil || len(c.Checks) == 0 {
@@ -164,7 +168,7 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 			if err := add(one, text, d.asksForNotNull(c)); err != nil {
 				return nil, nil, "", err
 			}
-			next = withColumns(next, c)
+			next = withColumns(next, &c.TableChange)
 		}
 		for j := range c.Checks {
 			changed := *next
@@ -184,7 +188,7 @@ func (d *DDL) changes(id catalog.Identity, t *catalog.Table, s *sqlfront.AlterTa
 }
 
 // changedDefault is the column whose DEFAULT a change sets, else "".
-func changedDefault(c *sqlfront.TableChange) string {
+func changedDefault(c *Change) string {
 	if c.Default == nil || c.Default.Value == nil {
 		return ""
 	}
@@ -192,7 +196,7 @@ func changedDefault(c *sqlfront.TableChange) string {
 }
 
 // needless names a change that IF [NOT] EXISTS makes none, else "".
-func needless(t *catalog.Table, c *sqlfront.TableChange) string {
+func needless(t *catalog.Table, c *Change) string {
 	if c.Forced {
 		return "policies are always forced"
 	}
@@ -212,7 +216,7 @@ func needless(t *catalog.Table, c *sqlfront.TableChange) string {
 }
 
 // change puts one change into a command, and names it.
-func (d *DDL) change(cmd *catalogv1.AlterTable, id catalog.Identity, t *catalog.Table, s *sqlfront.TableChange) (what string, err error) {
+func (d *DDL) change(cmd *catalogv1.AlterTable, id catalog.Identity, t *catalog.Table, s *Change) (what string, err error) {
 	switch {
 	case s.Add != nil:
 		c := *s.Add
@@ -239,10 +243,11 @@ func (d *DDL) change(cmd *catalogv1.AlterTable, id catalog.Identity, t *catalog.
 		cmd.Change = &catalogv1.AlterTable_RenameTable{RenameTable: &catalogv1.RenameTable{To: catalog.FoldName(s.To), WrittenTo: catalog.WrittenName(s.To)}}
 		return "RENAME TO " + s.To, nil
 	case s.Modify != nil:
-		if err := checkNewType(t, s.Modify.Column, s.Modify.Type); err != nil {
+		if err := checkNewType(t, s.Modify.Column, s.Retyped.Type); err != nil {
 			return "", err
 		}
-		c := catalog.Column{Type: s.Modify.Type, Modifier: s.Modify.Modifier}
+		c := *s.Retyped
+		c.WithTimeZone = false                                                                                       // a column keeps its own
 		if now, ok := t.Column(s.Modify.Column); ok && c.Type.Kind == catalog.JSON && now.Type.Kind == c.Type.Kind { // the documents stay as they are
 			c.Type = now.Type
 		}
@@ -250,10 +255,10 @@ func (d *DDL) change(cmd *catalogv1.AlterTable, id catalog.Identity, t *catalog.
 			Type: catalog.ColumnTypeToProto(&c), NotNull: s.Modify.NotNull}}
 		return "MODIFY COLUMN " + s.Modify.Column + " " + c.TypeText(), nil
 	}
-	return changeSetting(cmd, t, s)
+	return d.scope(t.Namespace).changeSetting(cmd, t, s)
 }
 
-func changeSetting(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.TableChange) (what string, err error) {
+func (in scope) changeSetting(cmd *catalogv1.AlterTable, t *catalog.Table, s *Change) (what string, err error) {
 	switch {
 	case s.NotNull != nil:
 		cmd.Change = &catalogv1.AlterTable_SetNotNull{SetNotNull: &catalogv1.SetNotNull{Column: s.NotNull.Column, NotNull: s.NotNull.NotNull}}
@@ -262,7 +267,7 @@ func changeSetting(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.Tabl
 		}
 		return "ALTER COLUMN " + s.NotNull.Column + " DROP NOT NULL", nil
 	case s.Default != nil:
-		return changeDefault(cmd, t, s.Default)
+		return in.changeDefault(cmd, t, s.Default)
 	case s.Storage != "":
 		cmd.Change = &catalogv1.AlterTable_SetStorage{SetStorage: s.Storage}
 		return "SET STORAGE '" + s.Storage + "'", nil
@@ -294,7 +299,7 @@ func (d *DDL) missing(id catalog.Identity, c *catalog.Column) ([]byte, error) {
 
 // changeDefault reads the value as the column's type. A column that is not there is the catalog's to refuse: it may have
 // been there for the first attempt of a repeated request.
-func changeDefault(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.SetDefault) (what string, err error) {
+func (in scope) changeDefault(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.SetDefault) (what string, err error) {
 	set := &catalogv1.SetDefault{Column: s.Column}
 	cmd.Change = &catalogv1.AlterTable_SetDefault{SetDefault: set}
 	if s.Value == nil {
@@ -306,7 +311,7 @@ func changeDefault(cmd *catalogv1.AlterTable, t *catalog.Table, s *sqlfront.SetD
 		return what, nil
 	}
 	now := *c
-	if now.Default, err = s.Value.For(c); err != nil {
+	if now.Default, err = in.columnDefault(c, s.Value); err != nil {
 		return "", err
 	}
 	if err := checkColumn(t.Kind, &now); err != nil {

@@ -99,7 +99,7 @@ func (d *DDL) CreateTable(ctx context.Context, id catalog.Identity, namespace st
 	if s.Table.Namespace != "" {
 		namespace = s.Table.Namespace
 	}
-	t, err := define(id, d.namespace(namespace), s)
+	t, err := define(id, d.scope(namespace), d.namespace(namespace), s)
 	if err != nil {
 		return "", err
 	}

@@ -16,7 +16,7 @@ const (
 )
 
 // define builds the table a CREATE TABLE describes, with the defaults of spec 1.3 and 1.4.
-func define(id catalog.Identity, namespace catalogview.Namespace, s *sqlfront.CreateTable) (*catalog.Table, error) {
+func define(id catalog.Identity, in scope, namespace catalogview.Namespace, s *sqlfront.CreateTable) (*catalog.Table, error) {
 	t := &catalog.Table{Namespace: catalog.FoldName(namespace.Name), WrittenNamespace: catalog.WrittenName(namespace.Name), Name: s.Table.Name,
 		WrittenName: catalog.WrittenName(s.Written), Kind: kindOf(id, namespace.Name, s), Owner: id.UserID, Options: s.Options}
 	var err error
@@ -26,7 +26,7 @@ func define(id catalog.Identity, namespace catalogview.Namespace, s *sqlfront.Cr
 	if err := checkOptions(t); err != nil {
 		return nil, err
 	}
-	if t.Columns, err = columnsOf(t.Kind, s.Columns); err != nil {
+	if t.Columns, err = in.columnsOf(t.Kind, s.Columns); err != nil {
 		return nil, err
 	}
 	for i := range t.Columns {
@@ -123,7 +123,7 @@ func checkOptions(t *catalog.Table) error {
 }
 
 // columnsOf checks the columns and adds the hidden key of a table without PRIMARY KEY.
-func columnsOf(kind catalog.TableKind, in []catalog.Column) ([]catalog.Column, error) {
+func (s scope) columnsOf(kind catalog.TableKind, in []sqlfront.ColumnDefinition) ([]catalog.Column, error) {
 	if len(in) == 0 {
 		return nil, dberr.New(dberr.InvalidSQL, "a table needs at least one column")
 	}
@@ -133,7 +133,11 @@ func columnsOf(kind catalog.TableKind, in []catalog.Column) ([]catalog.Column, e
 	out := make([]catalog.Column, 0, len(in)+1)
 	seen := make(map[string]bool, len(in))
 	keyed := false
-	for _, c := range in {
+	for i := range in {
+		c, err := s.column(&in[i])
+		if err != nil {
+			return nil, err
+		}
 		if seen[c.Name] {
 			return nil, dberr.New(dberr.InvalidSQL, "column \"%s\" is declared more than once", c.Name)
 		}

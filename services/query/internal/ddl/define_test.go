@@ -10,9 +10,17 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
+func columns(list string) []sqlfront.ColumnDefinition {
+	statements, err := sqlfront.Parse("CREATE TABLE t ("+list+")", sqlfront.Limits{})
+	if err != nil {
+		panic(err)
+	}
+	return statements[0].(*sqlfront.CreateTable).Columns
+}
+
 func statement(change func(*sqlfront.CreateTable)) *sqlfront.CreateTable {
 	s := &sqlfront.CreateTable{Table: ast.Name{Name: "t"}, Kind: catalog.UserTable,
-		Columns: []catalog.Column{{Name: "id", Type: catalog.Type{Kind: catalog.Int}, PrimaryKey: true}}}
+		Columns: columns("id INT PRIMARY KEY")}
 	if change != nil {
 		change(s)
 	}
@@ -37,7 +45,7 @@ func TestKindAndAccessDefaults(t *testing.T) {
 		{"newer SHARED", catalog.Identity{UserID: "root", Role: catalog.RoleDBA}, "app", catalog.SharedTable, false, 0, catalog.SharedTable, catalog.AccessPrivate},
 		{"named level", catalog.Identity{UserID: "root", Role: catalog.RoleDBA}, "app", catalog.SharedTable, true, catalog.AccessDBA, catalog.SharedTable, catalog.AccessDBA},
 	} {
-		got, err := define(tc.id, catalogview.Namespace{Name: tc.namespace}, statement(func(s *sqlfront.CreateTable) {
+		got, err := define(tc.id, scope{state: &catalogview.State{}}, catalogview.Namespace{Name: tc.namespace}, statement(func(s *sqlfront.CreateTable) {
 			s.Kind, s.SeedGrammar, s.Access = tc.kind, tc.seed, tc.level
 		}))
 		if err != nil {
@@ -50,9 +58,8 @@ func TestKindAndAccessDefaults(t *testing.T) {
 }
 
 func TestColumns(t *testing.T) {
-	got, err := define(catalog.Identity{}, catalogview.Namespace{Name: "app"}, statement(func(s *sqlfront.CreateTable) {
-		s.Columns = []catalog.Column{{Name: "a", Type: catalog.Type{Kind: catalog.Text}},
-			{Name: "n", Type: catalog.Type{Kind: catalog.Int}, Default: catalog.Default{Kind: catalog.DefaultSnowflakeID}}}
+	got, err := define(catalog.Identity{}, scope{state: &catalogview.State{}}, catalogview.Namespace{Name: "app"}, statement(func(s *sqlfront.CreateTable) {
+		s.Columns = columns("a TEXT, n INT AUTO_INCREMENT")
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -66,41 +73,36 @@ func TestColumns(t *testing.T) {
 	if k := got.KeyColumn(0); !k.Hidden || k.Name != catalog.HiddenKeyColumn || !k.NotNull || k.Default.Kind != catalog.DefaultSnowflakeID {
 		t.Errorf("the hidden key is %+v", k)
 	}
-	got, err = define(catalog.Identity{}, catalogview.Namespace{Name: "app"}, statement(nil))
+	got, err = define(catalog.Identity{}, scope{state: &catalogview.State{}}, catalogview.Namespace{Name: "app"}, statement(nil))
 	if err != nil || len(got.Columns) != 1 || !got.Columns[0].NotNull {
 		t.Errorf("with a key: %+v, %v", got, err)
 	}
 }
 
 func TestDefineRefuses(t *testing.T) {
-	column := func(k catalog.TypeKind, d catalog.DefaultKind) catalog.Column {
-		return catalog.Column{Name: "c", Type: catalog.Type{Kind: k}, Default: catalog.Default{Kind: d}}
-	}
 	for name, tc := range map[string]struct {
 		change func(*sqlfront.CreateTable)
 		want   dberr.Code
 	}{
 		"no column":        {func(s *sqlfront.CreateTable) { s.Columns = nil }, dberr.InvalidSQL},
 		"twice the same":   {func(s *sqlfront.CreateTable) { s.Columns = append(s.Columns, s.Columns[0]) }, dberr.InvalidSQL},
-		"too many":         {func(s *sqlfront.CreateTable) { s.Columns = make([]catalog.Column, columnsMax+1) }, dberr.LimitExceeded},
+		"too many":         {func(s *sqlfront.CreateTable) { s.Columns = make([]sqlfront.ColumnDefinition, columnsMax+1) }, dberr.LimitExceeded},
 		"stream, no TTL":   {func(s *sqlfront.CreateTable) { s.Kind = catalog.StreamTable }, dberr.InvalidSQL},
 		"TTL elsewhere":    {func(s *sqlfront.CreateTable) { s.Options.TTLSeconds = 1 }, dberr.InvalidSQL},
 		"TTL without end":  {func(s *sqlfront.CreateTable) { s.Kind, s.Options.TTLSeconds = catalog.StreamTable, 1<<40 }, dberr.InvalidSQL},
 		"buffer elsewhere": {func(s *sqlfront.CreateTable) { s.Options.MaxBufferRows = 1 }, dberr.InvalidSQL},
 		"level elsewhere":  {func(s *sqlfront.CreateTable) { s.Access = catalog.AccessPublic }, dberr.InvalidOperation},
-		"NOW() in TEXT":    {func(s *sqlfront.CreateTable) { s.Columns = append(s.Columns, column(catalog.Text, catalog.DefaultNow)) }, dberr.InvalidSQL},
-		"ULID() in INT":    {func(s *sqlfront.CreateTable) { s.Columns = append(s.Columns, column(catalog.Int, catalog.DefaultULID)) }, dberr.InvalidSQL},
-		"JSON as key":      {func(s *sqlfront.CreateTable) { s.Columns[0].Type.Kind = catalog.JSON }, dberr.InvalidSQL},
+		"NOW() in TEXT":    {func(s *sqlfront.CreateTable) { s.Columns = columns("c TEXT DEFAULT now()") }, dberr.InvalidSQL},
+		"ULID() in INT":    {func(s *sqlfront.CreateTable) { s.Columns = columns("c INT DEFAULT ulid()") }, dberr.InvalidSQL},
+		"JSON as key":      {func(s *sqlfront.CreateTable) { s.Columns[0].Type.Name = "json" }, dberr.InvalidSQL},
 		"flushed stream": {func(s *sqlfront.CreateTable) {
 			s.Kind, s.Options.TTLSeconds, s.Options.FlushRows = catalog.StreamTable, 1, 1
 		}, dberr.InvalidSQL},
 		"UNIQUE in a stream": {func(s *sqlfront.CreateTable) {
-			c := column(catalog.Int, 0)
-			c.Unique = true
-			s.Kind, s.Options.TTLSeconds, s.Columns = catalog.StreamTable, 1, append(s.Columns, c)
+			s.Kind, s.Options.TTLSeconds, s.Columns = catalog.StreamTable, 1, columns("c INT UNIQUE")
 		}, dberr.Unsupported},
 	} {
-		if _, err := define(catalog.Identity{}, catalogview.Namespace{Name: "app"}, statement(tc.change)); !dberr.Is(err, tc.want) {
+		if _, err := define(catalog.Identity{}, scope{state: &catalogview.State{}}, catalogview.Namespace{Name: "app"}, statement(tc.change)); !dberr.Is(err, tc.want) {
 			t.Errorf("%s: %v, want %s", name, err, tc.want)
 		}
 	}

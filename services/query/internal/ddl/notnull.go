@@ -27,8 +27,8 @@ func rowsJob(request requestid.ID, asking *catalogv1.AlterTable) string {
 }
 
 // asksForNotNull reports whether a change makes a column NOT NULL that rows may have no value in.
-func (d *DDL) asksForNotNull(s *sqlfront.TableChange) bool {
-	return setsNotNull(s) || d.NeedsNoRows(s) || s.Add != nil && s.Add.NotNull && s.Add.Default.Kind.Volatile()
+func (d *DDL) asksForNotNull(s *Change) bool {
+	return setsNotNull(&s.TableChange) || d.NeedsNoRows(s) || s.Add != nil && s.Add.NotNull && s.Add.Default.Kind.Volatile()
 }
 
 // setsNotNull reports whether a change makes a column NOT NULL that the table has.
@@ -37,7 +37,7 @@ func setsNotNull(s *sqlfront.TableChange) bool {
 }
 
 // NeedsNoRows reports whether a column is added that only a table without rows can have: NOT NULL, and rows from before it would show nothing.
-func (d *DDL) NeedsNoRows(s *sqlfront.TableChange) bool {
+func (d *DDL) NeedsNoRows(s *Change) bool {
 	if s.Add == nil || !s.Add.NotNull || s.Add.Default.Kind == catalog.DefaultLiteral || d.backfills(s.Add.Default.Kind) {
 		return false
 	}

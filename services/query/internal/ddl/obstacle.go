@@ -26,7 +26,7 @@ type Obstacle struct {
 
 // MayFailPartly reports whether a statement has a change that a job may refuse, and others beside it.
 func MayFailPartly(s *sqlfront.AlterTable) bool {
-	several := len(s.Changes) > 1 || s.Changes[0].Add != nil
+	several := len(s.Changes) > 1 || s.Changes[0].AddColumn != nil
 	return several && slices.ContainsFunc(s.Changes, func(c sqlfront.TableChange) bool { return len(c.Checks) > 0 || setsNotNull(&c) })
 }
 

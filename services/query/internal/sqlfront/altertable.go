@@ -20,10 +20,12 @@ type AlterTable struct {
 type TableChange struct {
 	If bool
 	// Cascade, with Drop, drops the views that name the column, too.
-	Cascade bool `json:",omitempty"`
-	Add     *catalog.Column
-	Drop    string
-	Rename  *RenameColumn
+	Cascade   bool `json:",omitempty"`
+	AddColumn *ColumnDefinition
+	// Add is AddColumn with its type resolved. Package ddl sets it in its copy of the change.
+	Add    *catalog.Column `json:"-"`
+	Drop   string
+	Rename *RenameColumn
 	// To is the new name of the table as it was written.
 	To      string
 	Modify  *ModifyColumn
@@ -34,7 +36,7 @@ type TableChange struct {
 	// RowSecurity is what ENABLE and DISABLE ROW LEVEL SECURITY set; FORCE, which always holds, is Forced.
 	RowSecurity catalog.RowSecurity
 	Forced      bool
-	// Checks are those of the column Add, or without one ADD [CONSTRAINT name] CHECK (condition).
+	// Checks are those of the column AddColumn, or without one ADD [CONSTRAINT name] CHECK (condition).
 	Checks []CheckDefinition `json:",omitempty"`
 }
 
@@ -43,10 +45,9 @@ type RenameColumn struct{ Column, To string }
 
 // ModifyColumn is MODIFY COLUMN column type [NULL | NOT NULL], and ALTER COLUMN column TYPE type; NotNull is nil without the last.
 type ModifyColumn struct {
-	Column   string
-	Type     catalog.Type
-	Modifier catalog.Modifier
-	NotNull  *bool
+	Column  string
+	Type    TypeName
+	NotNull *bool
 }
 
 // SetNotNull is ALTER COLUMN column SET or DROP NOT NULL.
@@ -58,20 +59,7 @@ type SetNotNull struct {
 // SetDefault is ALTER COLUMN column SET DEFAULT, or without a value DROP DEFAULT.
 type SetDefault struct {
 	Column string
-	Value  *DefaultClause
-}
-
-// DefaultClause is what follows SET DEFAULT. What it means depends on the column's type, which the text does not say.
-type DefaultClause struct {
-	Text string
-	at   reader
-}
-
-// For is the default for a column.
-func (d *DefaultClause) For(c *catalog.Column) (catalog.Default, error) {
-	again, column := d.at, *c
-	err := (&tableReader{reader: &again}).defaultClause(&column)
-	return column.Default, err
+	Value  *Expression
 }
 
 func (*AlterTable) Command() string { return "ALTER TABLE" }
@@ -151,7 +139,7 @@ func (r *reader) tableChange() (s TableChange, err error) {
 		}
 		r.columnWord()
 		s.If = r.ifNotExists()
-		s.Add, s.Checks, err = r.addedColumn()
+		s.AddColumn, s.Checks, err = r.addedColumn()
 	case r.accept("drop"):
 		r.columnWord()
 		s.If = r.ifExists()
@@ -220,7 +208,7 @@ func (r *reader) addedCheck() ([]CheckDefinition, error) {
 }
 
 // addedColumn reads a column as CREATE TABLE does.
-func (r *reader) addedColumn() (*catalog.Column, []CheckDefinition, error) {
+func (r *reader) addedColumn() (*ColumnDefinition, []CheckDefinition, error) {
 	one := *r
 	if end := r.changeEnd(); end < len(r.tokens) {
 		one.tokens = r.tokens[:end:end] // a constraint's error then says what is wrong with it
@@ -290,14 +278,11 @@ func (r *reader) modifiedColumn() (*ModifyColumn, error) {
 
 // newType reads the type that a column gets.
 func (r *reader) newType(name string) (*ModifyColumn, error) {
-	c := catalog.Column{Name: name}
-	if err := (&tableReader{reader: r}).columnType(&c); err != nil {
-		return nil, err
+	t, err := (&tableReader{reader: r}).columnType(name)
+	if err == nil && t.Serial() {
+		err = r.fail(dberr.InvalidSQL, -1, "column %q: a column cannot become SERIAL: give the integer type", name)
 	}
-	if c.Default.Kind != catalog.NoDefault {
-		return nil, r.fail(dberr.InvalidSQL, -1, "column %q: a column cannot become SERIAL: give the integer type", name)
-	}
-	return &ModifyColumn{Column: name, Type: c.Type, Modifier: c.Modifier}, nil
+	return &ModifyColumn{Column: name, Type: t}, err
 }
 
 // columnSetting reads what follows ALTER COLUMN.
@@ -315,7 +300,7 @@ func (r *reader) columnSetting(s *TableChange) error {
 		s.Default = &SetDefault{Column: name}
 	case r.accept("set", "default"):
 		s.Default = &SetDefault{Column: name}
-		s.Default.Value, err = r.newDefault(name)
+		s.Default.Value, err = r.defaultExpression()
 	case r.accept("type"), r.accept("set", "data", "type"):
 		from := r.pos
 		if s.Modify, err = r.newType(name); err == nil && r.word(0) == "using" && !r.usingItself(name, r.tokens[from:r.pos]) {
@@ -346,25 +331,6 @@ func (r *reader) usingItself(column string, of []token) bool {
 	}
 	r.pos = inner.pos
 	return true
-}
-
-// newDefault reads a default for some column: any type that it fits shows where it ends.
-func (r *reader) newDefault(column string) (*DefaultClause, error) {
-	d := &DefaultClause{at: *r}
-	probe := catalog.Column{Name: column, Type: catalog.Type{Kind: catalog.Text}}
-	inner := *r
-	for inner.acceptPunct("(") {
-		continue
-	}
-	if f, ok := defaultFunctions[inner.word(0)]; ok {
-		probe.Type.Kind = f.types[0]
-	}
-	from := r.at(0).start
-	if err := (&tableReader{reader: r}).defaultClause(&probe); err != nil {
-		return nil, err
-	}
-	d.Text = r.request[from:r.tokens[r.pos-1].end]
-	return d, nil
 }
 
 // tableAccess reads ACCESS LEVEL level or TBLPROPERTIES (ACCESS_LEVEL = 'level').

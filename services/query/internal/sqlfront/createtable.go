@@ -2,7 +2,6 @@ package sqlfront
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
@@ -211,7 +210,7 @@ func (t *tableReader) checkClause(name string) error {
 	if err != nil {
 		return err
 	}
-	t.s.Checks = append(t.s.Checks, CheckDefinition{Name: name, Condition: *condition})
+	t.s.Checks = append(t.s.Checks, CheckDefinition{Name: name, Condition: condition.Text, Expression: condition})
 	t.accept("no", "inherit") // no table has children
 	return nil
 }
@@ -228,8 +227,8 @@ func (t *tableReader) column() error {
 		}
 		return t.fail(dberr.InvalidSQL, -1, "column %q is declared more than once", name)
 	}
-	c := catalog.Column{Name: name}
-	if err := t.columnType(&c); err != nil {
+	c := ColumnDefinition{Name: name}
+	if c.Type, err = t.columnType(name); err != nil {
 		return err
 	}
 	given := map[string]bool{}
@@ -238,7 +237,7 @@ func (t *tableReader) column() error {
 			return err
 		}
 	}
-	if given["null"] && c.NotNull {
+	if given["null"] && (c.NotNull || c.Type.Serial()) {
 		return t.fail(dberr.InvalidSQL, -1, "column %q is declared NULL and NOT NULL", name)
 	}
 	t.byCol[folded] = len(t.s.Columns)
@@ -247,7 +246,7 @@ func (t *tableReader) column() error {
 }
 
 // constraint reads one constraint of a column; each may be given once.
-func (t *tableReader) constraint(c *catalog.Column, given map[string]bool) error {
+func (t *tableReader) constraint(c *ColumnDefinition, given map[string]bool) error {
 	once := func(what string) error {
 		if given[what] {
 			return t.fail(dberr.InvalidSQL, -1, "column %q has two %s clauses", c.Name, what)
@@ -280,7 +279,9 @@ func (t *tableReader) constraint(c *catalog.Column, given map[string]bool) error
 		if err := once("DEFAULT"); err != nil {
 			return err
 		}
-		return t.defaultClause(c)
+		var err error
+		c.Default, err = t.defaultExpression()
+		return err
 	case t.accept("auto_increment"), t.accept("autoincrement"), t.accept("identity"):
 		if err := once("DEFAULT"); err != nil {
 			return err
@@ -309,7 +310,7 @@ var refusedConstraints = map[string]string{
 	"storage": "STORAGE of a column", "compression": "COMPRESSION of a column"}
 
 // identityClause reads what follows GENERATED: ALWAYS or BY DEFAULT, AS IDENTITY, options.
-func (t *tableReader) identityClause(c *catalog.Column) error {
+func (t *tableReader) identityClause(c *ColumnDefinition) error {
 	if !t.accept("always") && !t.accept("by", "default") {
 		return t.unexpected("ALWAYS or BY DEFAULT")
 	}
@@ -323,22 +324,13 @@ func (t *tableReader) identityClause(c *catalog.Column) error {
 }
 
 // generated makes the column's DEFAULT a snowflake id; start and step mean nothing to one.
-func (t *tableReader) generated(c *catalog.Column) error {
-	if !isIntegerType(c.Type) {
-		return t.fail(dberr.InvalidSQL, -1, "column %q is %s: only integers are generated", c.Name, c.Type)
-	}
+func (t *tableReader) generated(c *ColumnDefinition) error {
 	if t.raw(t.at(0)) == "(" {
 		return t.fail(dberr.Unsupported, 0, "options of IDENTITY are not supported: ids are snowflakes")
 	}
-	c.Default = catalog.Default{Kind: catalog.DefaultSnowflakeID}
+	c.Identity = true
 	return nil
 }
-
-func isIntegerType(t catalog.Type) bool {
-	return t.Kind == catalog.SmallInt || t.Kind == catalog.Int || t.Kind == catalog.BigInt
-}
-
-var serials = set(`serial smallserial bigserial serial2 serial4 serial8`)
 
 // typeTails are the second words of types of several words.
 var typeTails = map[string][]string{"double": {"precision"}, "character": {"varying"}, "char": {"varying"},
@@ -346,47 +338,41 @@ var typeTails = map[string][]string{"double": {"precision"}, "character": {"vary
 
 // columnType reads a type with its parameters: DECIMAL(10,2), DOUBLE PRECISION, INT UNSIGNED,
 // TIMESTAMP(6) WITH TIME ZONE.
-func (t *tableReader) columnType(c *catalog.Column) error {
-	start := t.pos
-	name, err := t.identifier("the type of column " + c.Name)
+func (t *tableReader) columnType(column string) (n TypeName, err error) {
+	n.Place = t.placeAt(t.pos)
+	name, err := t.name("the type of column " + column)
 	if err != nil {
-		return err
+		return n, err
 	}
-	first := name
-	for _, tail := range typeTails[first] {
+	n.Schema, n.Name = name.Namespace, name.Name
+	for _, tail := range typeTails[n.Name] {
 		if t.accept(tail) {
-			name += " " + tail
+			n.Name += " " + tail
 			break
 		}
 	}
-	params, err := t.typeParams()
-	if err != nil {
-		return err
+	if n.Modifiers, err = t.typeParams(); err != nil {
+		return n, err
 	}
 	switch {
 	case t.accept("unsigned"):
-		name += " unsigned"
-		params = nil // a display width, as in INT(11) UNSIGNED
+		n.Name += " unsigned"
+		n.Modifiers = nil // a display width, as in INT(11) UNSIGNED
 	case t.accept("with", "time", "zone"):
-		name += " with time zone"
+		n.Name += " with time zone"
 	case t.accept("without", "time", "zone"):
-		name += " without time zone"
+		n.Name += " without time zone"
 	}
-	if t.raw(t.at(0)) == "[" || t.word(0) == "array" {
-		return t.fail(dberr.Unsupported, 0, "array types are not supported: use JSONB, or a table with a row for each element")
+	if t.accept("array") && t.raw(t.at(0)) != "[" {
+		n.ArrayDimensions = 1
 	}
-	if c.Type, err = catalog.ParseType(name, params); err != nil {
-		return t.fail(dberr.CodeOf(err), start-t.pos, "column %q: %w", c.Name, err)
+	for ; err == nil && t.acceptPunct("["); n.ArrayDimensions++ {
+		if t.at(0).kind == tokNumber {
+			t.pos++
+		}
+		err = t.expectPunct("]")
 	}
-	if c.Modifier, err = catalog.ColumnModifier(name, params); err != nil {
-		return t.fail(dberr.CodeOf(err), start-t.pos, "column %q: %w", c.Name, err)
-	}
-	c.WithTimeZone = catalog.WithTimeZone(name)
-	if serials[first] {
-		c.NotNull = true
-		c.Default = catalog.Default{Kind: catalog.DefaultSnowflakeID}
-	}
-	return nil
+	return n, err
 }
 
 // typeParams reads (n, …); a type has at most two.
@@ -411,86 +397,6 @@ func (t *tableReader) typeParams() ([]int, error) {
 			return nil, err
 		}
 	}
-}
-
-// defaultFunctions are the functions DEFAULT may call. Those of bare may be written without ().
-var defaultFunctions = map[string]struct {
-	kind  catalog.DefaultKind
-	bare  bool
-	types []catalog.TypeKind
-}{
-	"now":               {catalog.DefaultNow, false, instantTypes},
-	"current_timestamp": {catalog.DefaultNow, true, instantTypes},
-	"localtimestamp":    {catalog.DefaultNow, true, instantTypes},
-	"snowflake_id":      {catalog.DefaultSnowflakeID, false, []catalog.TypeKind{catalog.SmallInt, catalog.Int, catalog.BigInt}},
-	"gen_random_uuid":   {catalog.DefaultUUIDV4, false, []catalog.TypeKind{catalog.Text, catalog.UUID}},
-	"uuid_generate_v4":  {catalog.DefaultUUIDV4, false, []catalog.TypeKind{catalog.Text, catalog.UUID}}, // of the extension uuid-ossp
-	"uuid_v7":           {catalog.DefaultUUIDV7, false, []catalog.TypeKind{catalog.Text, catalog.UUID}},
-	"ulid":              {catalog.DefaultULID, false, []catalog.TypeKind{catalog.Text}},
-	"current_user":      {catalog.DefaultCurrentUser, true, []catalog.TypeKind{catalog.Text}},
-	"current_user_id":   {catalog.DefaultCurrentUser, false, []catalog.TypeKind{catalog.Text}},
-}
-
-var instantTypes = []catalog.TypeKind{catalog.Timestamp, catalog.DateTime}
-
-// defaultClause reads what follows DEFAULT: a literal or one of the functions above.
-func (t *tableReader) defaultClause(c *catalog.Column) error {
-	if t.acceptPunct("(") {
-		if err := t.defaultClause(c); err != nil {
-			return err
-		}
-		return t.expectPunct(")")
-	}
-	if f, ok := defaultFunctions[t.word(0)]; ok {
-		name := t.word(0)
-		t.pos++
-		if !t.acceptPunct("(") {
-			if !f.bare {
-				return t.unexpected("\"(\" after " + strings.ToUpper(name))
-			}
-		} else if err := t.expectPunct(")"); err != nil {
-			return err
-		}
-		for _, k := range f.types {
-			if k == c.Type.Kind {
-				c.Default = catalog.Default{Kind: f.kind}
-				return nil
-			}
-		}
-		return t.fail(dberr.InvalidSQL, -1, "DEFAULT %s() does not fit column %q of type %s", strings.ToUpper(name), c.Name, c.Type)
-	}
-	if t.at(0).kind == tokWord && t.raw(t.at(1)) == "(" {
-		return t.fail(dberr.InvalidSQL, 0, "unknown function %s() in DEFAULT: use NOW, SNOWFLAKE_ID, GEN_RANDOM_UUID, UUID_V7, ULID or CURRENT_USER",
-			strings.ToUpper(t.word(0)))
-	}
-	return t.defaultLiteral(c)
-}
-
-func (t *tableReader) defaultLiteral(c *catalog.Column) error {
-	start := t.pos
-	d, err := t.literal()
-	if err != nil {
-		return err
-	}
-	if t.acceptPunct("::") { // 'x'::text: the column's type decides anyway
-		var same catalog.Column
-		if err := t.columnType(&same); err != nil {
-			return err
-		}
-		if d, err = datum.Convert(d, same.Type); err != nil {
-			return t.fail(dberr.InvalidSQL, start-t.pos, "DEFAULT of column %q: %w", c.Name, err)
-		}
-	}
-	if d.IsNull() {
-		c.Default = catalog.Default{}
-		return nil
-	}
-	v, err := datum.Assign(d, c)
-	if err != nil {
-		return t.fail(dberr.InvalidSQL, start-t.pos, "DEFAULT of column %q: %w", c.Name, err)
-	}
-	c.Default = catalog.Default{Kind: catalog.DefaultLiteral, Literal: datum.Append(nil, v)}
-	return nil
 }
 
 // literal reads a constant.

@@ -114,7 +114,6 @@ func rewrite(request string, from, to int, tokens []token, long *ast.LongNames) 
 // later are statements of the language that this version answers with Unsupported, by their first
 // words; the longest match names the feature.
 var later = [][]string{
-	{"create", "type"},
 	{"merge"},
 }
 
@@ -190,6 +189,8 @@ func (r *reader) alter() (Statement, error) {
 	switch {
 	case r.isView():
 		return r.alterView()
+	case r.word(1) == "type":
+		return newTranslator(r).translate()
 	case r.word(1) == "table":
 		return r.alterTable()
 	case r.word(1) == "index":
@@ -261,6 +262,8 @@ func (r *reader) create() (Statement, error) {
 	switch second, third := r.word(1), r.word(2); {
 	case r.isView():
 		return r.createView()
+	case second == "type", second == "database":
+		return newTranslator(r).translate()
 	case second == "namespace", second == "schema":
 		return r.createNamespace()
 	case second == "table", (second == "user" || second == "shared" || second == "stream") && third == "table":
@@ -283,6 +286,8 @@ func (r *reader) drop() (Statement, error) {
 	switch second, third := r.word(1), r.word(2); {
 	case r.isView():
 		return r.dropView()
+	case second == "type", second == "database":
+		return newTranslator(r).translate()
 	case second == "namespace", second == "schema":
 		return r.dropNamespace()
 	case second == "table", (second == "user" || second == "shared" || second == "stream") && third == "table":

@@ -143,34 +143,32 @@ func (r *reader) policyRoles() ([]string, error) {
 
 // policyConditions reads USING (…) and WITH CHECK (…).
 func (r *reader) policyConditions() (using, check *string, err error) {
+	text := func() (*string, error) {
+		e, err := r.condition()
+		if err != nil {
+			return nil, err
+		}
+		return &e.Text, nil
+	}
 	if r.accept("using") {
-		if using, err = r.condition(); err != nil {
+		if using, err = text(); err != nil {
 			return nil, nil, err
 		}
 	}
 	if r.accept("with", "check") {
-		check, err = r.condition()
+		check, err = text()
 	}
 	return using, check, err
 }
 
-// condition reads a condition in parentheses and returns its text.
-func (r *reader) condition() (*string, error) {
-	end := r.closing(r.pos)
+// condition reads a condition in parentheses.
+func (r *reader) condition() (*Expression, error) {
+	from, end := r.pos+1, r.closing(r.pos)
 	if r.raw(r.at(0)) != "(" || end < 0 {
 		return nil, r.unexpected(`a condition in parentheses`)
 	}
-	inner := r.tokens[r.pos+1 : end]
-	if len(inner) == 0 {
-		r.pos++
-		return nil, r.unexpected("a condition")
-	}
-	if _, err := parseCondition(r.request, inner); err != nil {
-		return nil, err
-	}
-	text := r.request[inner[0].start:inner[len(inner)-1].end]
 	r.pos = end + 1
-	return &text, nil
+	return r.expression(from, end)
 }
 
 // ParseCondition reads a condition on the rows of a table as the catalog keeps it. It is the result of the SELECT that the tree is.

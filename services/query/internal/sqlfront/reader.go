@@ -284,8 +284,7 @@ func (r *reader) unexpected(expected string) error {
 
 // fail makes an error at the n-th token from here.
 func (r *reader) fail(code dberr.Code, n int, format string, args ...any) error {
-	line, column := ast.Position(r.request, r.at(n).start)
-	return dberr.New(code, "line %d, column %d: "+format, append([]any{line, column}, args...)...).At(line, column)
+	return r.failAt(r.pos+n, code, format, args...)
 }
 
 // end refuses anything that follows a complete statement.

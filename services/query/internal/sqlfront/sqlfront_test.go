@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
@@ -103,22 +102,17 @@ func printTable(s *CreateTable) string {
 		fmt.Fprintf(&b, "\n  index %+v", x)
 	}
 	for _, c := range s.Columns {
-		fmt.Fprintf(&b, "\n  %s %s", c.Name, c.Type)
+		fmt.Fprintf(&b, "\n  %s %s", c.Name, &c.Type)
 		for _, f := range []struct {
 			on   bool
 			text string
-		}{{c.PrimaryKey, "key"}, {c.NotNull, "not-null"}, {c.Unique, "unique"}} {
+		}{{c.PrimaryKey, "key"}, {c.NotNull, "not-null"}, {c.Unique, "unique"}, {c.Identity, "identity"}} {
 			if f.on {
 				b.WriteString(" " + f.text)
 			}
 		}
-		switch c.Default.Kind {
-		case catalog.NoDefault:
-		case catalog.DefaultLiteral:
-			d, _, err := datum.Decode(c.Default.Literal)
-			fmt.Fprintf(&b, " default %s %q %v", d.Kind(), datum.FormatText(d, c.Type), err)
-		default:
-			fmt.Fprintf(&b, " default function %d", c.Default.Kind)
+		if c.Default != nil {
+			b.WriteString(" default " + printExpr(c.Default.Node))
 		}
 	}
 	if s.Options != (catalog.TableOptions{}) {

@@ -82,8 +82,8 @@ type CreateTable struct {
 	IfNotExists bool
 	// Kind is 0 when the statement names none: SHARED, unless the caller's role decides otherwise.
 	Kind catalog.TableKind
-	// Columns have no ids yet. Keys are the columns with PrimaryKey, in this order; there may be none.
-	Columns []catalog.Column
+	// Keys are the columns with PrimaryKey, in this order; there may be none.
+	Columns []ColumnDefinition
 	Options catalog.TableOptions
 	// Indexes are the constraints that several columns are UNIQUE together.
 	Indexes []IndexDefinition
@@ -102,7 +102,11 @@ type CreateTable struct {
 }
 
 // CheckDefinition is [CONSTRAINT name] CHECK (condition). Name is as it was written, and empty where there is none.
-type CheckDefinition struct{ Name, Condition string }
+type CheckDefinition struct {
+	Name, Condition string
+	// Expression is Condition as it was parsed.
+	Expression *Expression `json:"-"`
+}
 
 // DropTable is DROP [USER|SHARED|STREAM] TABLE [IF EXISTS] name [CASCADE].
 type DropTable struct {
@@ -354,7 +358,7 @@ type Rollback struct{ Source }
 // Later is a statement that this version recognizes and does not execute.
 type Later struct {
 	Source
-	// Feature names it, e.g. "CREATE TYPE".
+	// Feature names it, e.g. "MERGE".
 	Feature string
 }
 

@@ -23,7 +23,7 @@ func TargetOf(s Statement, namespace string) string {
 		}
 		return strings.Join(texts, ", ")
 	}
-	if names := viewsOrTopics(s); names != nil {
+	if names := objectsOf(s); names != nil {
 		return table(names...)
 	}
 	switch s := s.(type) {
@@ -69,8 +69,8 @@ func TargetOf(s Statement, namespace string) string {
 	return otherTarget(s)
 }
 
-// viewsOrTopics are those that a statement is about; nil when it is about none.
-func viewsOrTopics(s Statement) []ast.Name {
+// objectsOf returns the views, types or topics that a statement is about; nil when it is about none.
+func objectsOf(s Statement) []ast.Name {
 	switch s := s.(type) {
 	case *CreateView:
 		return []ast.Name{s.View}
@@ -78,6 +78,16 @@ func viewsOrTopics(s Statement) []ast.Name {
 		return []ast.Name{s.View}
 	case *DropView:
 		return s.Views
+	case *CreateEnum:
+		return []ast.Name{s.Type}
+	case *AddEnumValue:
+		return []ast.Name{s.Type}
+	case *RenameEnumValue:
+		return []ast.Name{s.Type}
+	case *RenameType:
+		return []ast.Name{s.Type}
+	case *DropType:
+		return s.Types
 	case *CreateTopic:
 		return []ast.Name{s.Topic}
 	case *AlterTopic:
@@ -107,6 +117,10 @@ func otherTarget(s Statement) string {
 		return s.Namespace
 	case *DropNamespace:
 		return s.Namespace
+	case *CreateDatabase:
+		return s.Database
+	case *DropDatabase:
+		return s.Database
 	case *CreateStorage:
 		return s.ID
 	case *AlterStorage:

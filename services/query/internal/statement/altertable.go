@@ -1,8 +1,5 @@
 package statement
 
-// ALTER TABLE and CREATE INDEX arrive here before they reach package ddl, which does not see rows. This file refuses
-// the changes that existing rows rule out.
-
 import (
 	"context"
 	"fmt"
@@ -18,16 +15,23 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
+// ALTER TABLE and CREATE INDEX arrive here before they reach package ddl, which does not see rows. This file refuses
+// the changes that existing rows rule out.
+
 // alterTable also starts the move that SET STORAGE asks for.
 func (e *Executor) alterTable(ctx context.Context, c *call, s *sqlfront.AlterTable) (string, error) {
+	changes, err := e.DDL.Changes(c.namespace, s)
+	if err != nil {
+		return "", err
+	}
 	before, ok := e.Catalog.State().Table(qualify(*c, s.Table), s.Table.Name)
-	if ok && slices.ContainsFunc(s.Changes, func(change sqlfront.TableChange) bool { return e.restructures(before, &change) }) {
+	if ok && slices.ContainsFunc(changes, func(change ddl.Change) bool { return e.restructures(before, &change) }) {
 		if err := e.checkSoleUser(ctx, c, before); err != nil {
 			return "", err
 		}
 	}
-	for i := range s.Changes {
-		if err := e.wantRows(ctx, c, s.Table, &s.Changes[i]); err != nil {
+	for i := range changes {
+		if err := e.wantRows(ctx, c, s.Table, &changes[i]); err != nil {
 			return "", err
 		}
 	}
@@ -49,7 +53,7 @@ func (e *Executor) alterTable(ctx context.Context, c *call, s *sqlfront.AlterTab
 // wantRows refuses a change that rows of the table stand against, before anything is changed: a column that they would have no value in, or a
 // length that some exceed. That no row comes meanwhile is for the job to find out that a NOT NULL column makes: asking it alone would have every
 // INSERT refused for so long.
-func (e *Executor) wantRows(ctx context.Context, c *call, name ast.Name, change *sqlfront.TableChange) error {
+func (e *Executor) wantRows(ctx context.Context, c *call, name ast.Name, change *ddl.Change) error {
 	t, ok := e.Catalog.State().Table(qualify(*c, name), name.Name)
 	if !ok || access.Alter(c.id, t) != nil {
 		return nil // as is said without looking at rows
@@ -65,11 +69,11 @@ func (e *Executor) wantRows(ctx context.Context, c *call, name ast.Name, change 
 		}
 		return err
 	}
-	m := change.Modify
+	m := change.Retyped
 	if m == nil {
 		return nil
 	}
-	column, there := t.Column(m.Column)
+	column, there := t.Column(m.Name)
 	if !there || column.Type != m.Type || !shortens(column, m) {
 		return nil
 	}
@@ -167,12 +171,12 @@ func (e *Executor) createIndex(ctx context.Context, c *call, s *sqlfront.CreateI
 }
 
 // restructures reports whether a change loses stored values or their names, or succeeds depending on the values.
-func (e *Executor) restructures(t *catalog.Table, change *sqlfront.TableChange) bool {
+func (e *Executor) restructures(t *catalog.Table, change *ddl.Change) bool {
 	setsNotNull := func(name string) bool {
 		column, there := t.Column(name)
 		return there && !column.NotNull
 	}
-	switch m := change.Modify; {
+	switch m := change.Retyped; {
 	case change.Add != nil:
 		_, there := t.Column(change.Add.Name)
 		return !there && e.DDL.NeedsNoRows(change)
@@ -182,15 +186,16 @@ func (e *Executor) restructures(t *catalog.Table, change *sqlfront.TableChange) 
 	case change.NotNull != nil:
 		return change.NotNull.NotNull && setsNotNull(change.NotNull.Column)
 	case m != nil:
-		column, there := t.Column(m.Column)
+		column, there := t.Column(m.Name)
+		notNull := change.Modify.NotNull
 		toText := there && column.Type.Kind != catalog.Text && m.Type.Kind == catalog.Text // cannot be undone
-		return toText || there && shortens(column, m) || m.NotNull != nil && *m.NotNull && setsNotNull(m.Column)
+		return toText || there && shortens(column, m) || notNull != nil && *notNull && setsNotNull(m.Name)
 	}
 	return change.Rename != nil || change.To != ""
 }
 
 // shortens reports whether a new type allows fewer characters than the column has room for.
-func shortens(column *catalog.Column, m *sqlfront.ModifyColumn) bool {
+func shortens(column, m *catalog.Column) bool {
 	return m.Modifier.Length > 0 && (column.Modifier.Length == 0 || m.Modifier.Length < column.Modifier.Length)
 }
 

@@ -66,6 +66,11 @@ func (e *Executor) check(ctx context.Context, c call, s sqlfront.Statement) erro
 	if d := e.definition(s); d != nil {
 		return d.allowed(ctx, c)
 	}
+	switch s.(type) {
+	case *sqlfront.CreateEnum, *sqlfront.AddEnumValue, *sqlfront.RenameEnumValue, *sqlfront.RenameType, *sqlfront.DropType,
+		*sqlfront.CreateDatabase, *sqlfront.DropDatabase:
+		return unsupported(s)
+	}
 	return e.checkTables(c, s)
 }
 
