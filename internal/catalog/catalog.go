@@ -1,44 +1,30 @@
 // Package catalog is the vocabulary of SQL objects that all roles share: types, columns, tables,
 // namespaces, users and roles. The storage role owns the truth (the catalog group); other roles hold
 // a copy that follows it (see View).
+//
+// It is one package because tables, columns, types and their stored forms refer to each other.
 package catalog
 
 import (
 	"cmp"
 	"strings"
-)
 
-// TypeKind is a column type without parameters. The values equal catalog.v1.TypeKind.
-type TypeKind uint8
-
-// The types of spec 1.6.
-const (
-	Boolean   TypeKind = 1
-	SmallInt  TypeKind = 2
-	Int       TypeKind = 3
-	BigInt    TypeKind = 4
-	Float     TypeKind = 5
-	Double    TypeKind = 6
-	Decimal   TypeKind = 7
-	Text      TypeKind = 8
-	Bytes     TypeKind = 9
-	JSON      TypeKind = 10
-	Timestamp TypeKind = 11
-	DateTime  TypeKind = 12
-	Date      TypeKind = 13
-	Time      TypeKind = 14
-	UUID      TypeKind = 15
-	Embedding TypeKind = 16
-	File      TypeKind = 17
+	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
 // Type is a column's type.
 type Type struct {
 	Kind TypeKind
+	// Elem is the kind of the elements of an Array. The other fields, and the Modifier and WithTimeZone of the column,
+	// describe the elements then.
+	Elem TypeKind `json:",omitempty"`
 	// Precision and Scale belong to Decimal, Dimension to Embedding. A JSON type that was declared as JSONB has the precision
 	// jsonbForm: see Canonical.
 	Precision, Scale uint8
 	Dimension        uint16
+	// ElemOID is set in results only. It is PostgreSQL's type of the elements where Elem does not tell it, as for varchar.
+	ElemOID uint16   `json:",omitempty"`
+	Enum    EnumType `json:",omitzero"`
 }
 
 // DefaultNamespace exists from the start and stays. Names without a namespace are looked for there.
@@ -157,11 +143,14 @@ const (
 	DefaultULID        DefaultKind = 5
 	DefaultCurrentUser DefaultKind = 6
 	DefaultUUIDV4      DefaultKind = 7 // gen_random_uuid()
+	// DefaultExpression has the same value for all rows of a statement, and DefaultVolatile another for each row.
+	DefaultExpression DefaultKind = 8
+	DefaultVolatile   DefaultKind = 9
 )
 
 // Volatile reports whether the default gives each row another value.
 func (k DefaultKind) Volatile() bool {
-	return k == DefaultSnowflakeID || k == DefaultUUIDV7 || k == DefaultULID || k == DefaultUUIDV4
+	return k == DefaultSnowflakeID || k == DefaultUUIDV7 || k == DefaultULID || k == DefaultUUIDV4 || k == DefaultVolatile
 }
 
 // Default is what the shard leader fills in for a column that an INSERT leaves out.
@@ -169,6 +158,9 @@ type Default struct {
 	Kind DefaultKind
 	// Literal is a value of the column's type, encoded by internal/datum.
 	Literal []byte
+	// Expression and Text are those of DefaultExpression and DefaultVolatile: as storage evaluates it, and as SQL.
+	Expression *exprv1.Expr `json:",omitempty"`
+	Text       string       `json:",omitempty"`
 }
 
 // Column is one column of a table.
@@ -195,6 +187,8 @@ type Column struct {
 	// BackfillJob is the job that gives existing rows values of the default Backfill, with which the column was added. Both are empty once it has ended.
 	BackfillJob string      `json:",omitempty"`
 	Backfill    DefaultKind `json:",omitempty"`
+	// BackfillExpression is the expression of a Backfill of the kind DefaultVolatile.
+	BackfillExpression *exprv1.Expr `json:",omitempty"`
 	// WithTimeZone says that a Timestamp holds points in time, as TIMESTAMPTZ does. Values are the same with and without;
 	// AT TIME ZONE turns them into a local time, and those of a plain TIMESTAMP from one.
 	WithTimeZone bool

@@ -35,6 +35,8 @@ const (
 	FormatLogins = 9
 	// FormatBackfill added Column.backfill_job.
 	FormatBackfill = 9
+	// FormatTypes added arrays and enums.
+	FormatTypes = 9
 	// Format is the newest, for Node.format.
 	Format = FormatPrivileges
 )
@@ -52,9 +54,34 @@ func needsPrivilegesFormat(c *catalogv1.Command) bool {
 		slices.ContainsFunc(c.GetDefine().GetCommands(), needsPrivilegesFormat)
 }
 
+// formatOfTypes is the format that the types in a command need.
+func formatOfTypes(c *catalogv1.Command) (format uint32) {
+	if c.GetCreateType() != nil || c.GetAlterType() != nil || c.GetDropType() != nil || len(c.GetFinishRestore().GetTypes()) > 0 {
+		format = FormatTypes
+	}
+	columns := slices.Concat(c.GetCreateTable().GetTable().GetColumns(), c.GetRestoreTable().GetTable().GetColumns())
+	for _, v := range append([]*catalogv1.View{c.GetCreateView().GetView()}, c.GetFinishRestore().GetViews()...) {
+		if columns = append(columns, v.GetColumns()...); len(v.GetTypes()) > 0 {
+			format = FormatTypes
+		}
+	}
+	for _, a := range append([]*catalogv1.AlterTable{c.GetAlterTable()}, c.GetAlterTable().GetMore()...) {
+		columns = append(columns, a.GetAddColumn(), &catalogv1.Column{Type: a.GetModifyColumn().GetType()})
+	}
+	for _, column := range columns {
+		format = max(format, TypeKind(column.GetType().GetKind()).Info().Format, TypeKind(column.GetType().GetElement()).Info().Format)
+	}
+	for _, one := range c.GetDefine().GetCommands() {
+		format = max(format, formatOfTypes(one))
+	}
+	return format
+}
+
 // FormatOf is the format that a node must read to apply a command; 0 when every released node does.
-func FormatOf(c *catalogv1.Command) uint32 {
-	if needsPrivilegesFormat(c) {
+func FormatOf(c *catalogv1.Command) uint32 { return max(formatOfFields(c), formatOfTypes(c)) }
+
+func formatOfFields(c *catalogv1.Command) uint32 {
+	if needsPrivilegesFormat(c) || needsExpressionFormat(c) {
 		return FormatPrivileges
 	}
 	newer := HasVerifier(c)

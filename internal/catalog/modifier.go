@@ -61,6 +61,8 @@ func ColumnModifier(name string, params []int) (Modifier, error) {
 func (c *Column) TypeText() string {
 	m := c.Modifier
 	switch {
+	case c.Type.Kind == Array:
+		return c.Element().TypeText() + "[]"
 	case m.Padded:
 		return fmt.Sprintf("CHAR(%d)", m.Length)
 	case m.Length == LengthMax:

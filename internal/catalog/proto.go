@@ -36,7 +36,8 @@ func TableToProto(t *Table) *catalogv1.Table {
 func ColumnToProto(c *Column) *catalogv1.Column {
 	p := &catalogv1.Column{Id: c.ID, Name: FoldName(c.Name), Type: TypeToProto(c.Type), NotNull: c.NotNull,
 		PrimaryKey: c.PrimaryKey, Hidden: c.Hidden, Unique: c.Unique,
-		Default: &catalogv1.Default{Kind: catalogv1.DefaultKind(c.Default.Kind), Literal: c.Default.Literal}, Missing: c.Missing, NotNullJob: c.NotNullJob,
+		Default: &catalogv1.Default{Kind: catalogv1.DefaultKind(c.Default.Kind), Literal: c.Default.Literal, Expression: c.Default.Expression, Text: c.Default.Text},
+		Missing: c.Missing, NotNullJob: c.NotNullJob, BackfillExpression: c.BackfillExpression,
 		BackfillJob: c.BackfillJob, Backfill: catalogv1.DefaultKind(c.Backfill)}
 	if !c.Hidden {
 		p.WrittenName = WrittenName(c.Name)
@@ -71,13 +72,13 @@ func modifierFromProto(p *catalogv1.Type) Modifier {
 // TypeToProto converts a type.
 func TypeToProto(t Type) *catalogv1.Type {
 	return &catalogv1.Type{Kind: catalogv1.TypeKind(t.Kind), Precision: uint32(t.Precision), Scale: uint32(t.Scale),
-		Dimension: uint32(t.Dimension)}
+		Dimension: uint32(t.Dimension), Element: catalogv1.TypeKind(t.Elem), EnumType: t.Enum.Proto()}
 }
 
 // TypeFromProto converts back.
 func TypeFromProto(p *catalogv1.Type) Type {
 	return Type{Kind: TypeKind(p.GetKind()), Precision: uint8(p.GetPrecision()), Scale: uint8(p.GetScale()),
-		Dimension: uint16(p.GetDimension())}
+		Dimension: uint16(p.GetDimension()), Elem: TypeKind(p.GetElement()), Enum: EnumFromProto(p.GetEnumType())}
 }
 
 // TableFromProto converts back and indexes.
@@ -96,7 +97,9 @@ func TableFromProto(p *catalogv1.Table) *Table {
 	for _, c := range p.GetColumns() {
 		t.Columns = append(t.Columns, Column{ID: c.GetId(), Name: cmp.Or(c.GetWrittenName(), c.GetName()), Type: TypeFromProto(c.GetType()),
 			NotNull: c.GetNotNull(), PrimaryKey: c.GetPrimaryKey(), Unique: c.GetUnique(), Hidden: c.GetHidden(),
-			Default: Default{Kind: DefaultKind(c.GetDefault().GetKind()), Literal: c.GetDefault().GetLiteral()}, Missing: c.GetMissing(),
+			Default: Default{Kind: DefaultKind(c.GetDefault().GetKind()), Literal: c.GetDefault().GetLiteral(),
+				Expression: c.GetDefault().GetExpression(), Text: c.GetDefault().GetText()},
+			Missing: c.GetMissing(), BackfillExpression: c.GetBackfillExpression(),
 			NotNullJob: c.GetNotNullJob(), NotNullType: TypeFromProto(c.GetNotNullType()), BackfillJob: c.GetBackfillJob(), Backfill: DefaultKind(c.GetBackfill()),
 			WithTimeZone: c.GetType().GetWithTimeZone(), Modifier: modifierFromProto(c.GetType())})
 	}

@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -13,25 +15,63 @@ const (
 	embeddingDimensionMax = 8192
 )
 
-var typeInfo = map[TypeKind]struct{ wire, sql string }{
-	Boolean: {"Boolean", "BOOLEAN"}, SmallInt: {"SmallInt", "SMALLINT"}, Int: {"Int", "INT"},
-	BigInt: {"BigInt", "BIGINT"}, Float: {"Float", "FLOAT"}, Double: {"Double", "DOUBLE"},
-	Decimal: {"Decimal", "DECIMAL"}, Text: {"Text", "TEXT"}, Bytes: {"Bytes", "BYTES"}, JSON: {"Json", "JSON"},
-	Timestamp: {"Timestamp", "TIMESTAMP"}, DateTime: {"DateTime", "DATETIME"}, Date: {"Date", "DATE"},
-	Time: {"Time", "TIME"}, UUID: {"Uuid", "UUID"}, Embedding: {"Embedding", "EMBEDDING"}, File: {"File", "FILE"},
+// ArrayOf is the type of arrays of element.
+func ArrayOf(element Type) Type {
+	element.Kind, element.Elem = Array, element.Kind
+	return element
 }
 
-// WireName is the type's name in JSON responses without parameters, e.g. "BigInt".
-func (k TypeKind) WireName() string { return typeInfo[k].wire }
+// Element is the type of the elements of an array, and t itself for any other type.
+func (t Type) Element() Type {
+	if t.Kind == Array {
+		t.Kind, t.Elem, t.ElemOID = t.Elem, 0, 0
+	}
+	return t
+}
+
+// WithElement is t, or the array t, with another kind of values and no parameters.
+func (t Type) WithElement(kind TypeKind) Type {
+	if t.Kind == Array {
+		return Type{Kind: Array, Elem: kind}
+	}
+	return Type{Kind: kind}
+}
+
+// Portable has text in the place of an enum, whose stored values mean nothing in a column of another type.
+func (t Type) Portable() Type {
+	if t.Enum.IsZero() {
+		return t
+	}
+	return t.WithElement(Text)
+}
+
+// Ordered reports whether stored values sort as SQL sorts them, which keys and indexes need.
+func (t Type) Ordered() bool { return !t.Element().Kind.Info().Unordered }
+
+// Check refuses a type that no column can have.
+func (t Type) Check() error {
+	switch element := t.Element(); {
+	case element.Kind.Info().Kind == 0 || element.Kind == Array || (element.Kind == Enum) == t.Enum.IsZero():
+		return dberr.New(dberr.InvalidArgument, "the type is not known")
+	case t.Kind == Array && element.Kind != Enum && element.Kind.Info().ArrayOID == 0:
+		return dberr.New(dberr.Unsupported, "a column cannot hold arrays of %s", element.Kind.Name())
+	}
+	return nil
+}
 
 // WireJSON is the type as JSON responses show it: "BigInt", {"Decimal":{"precision":10,"scale":2}},
-// {"Embedding":384}.
+// {"Embedding":384}, {"Array":"Text"}, {"Enum":"app.mood"}.
 func (t Type) WireJSON() string {
 	switch t.Kind {
 	case Decimal:
 		return fmt.Sprintf(`{"Decimal":{"precision":%d,"scale":%d}}`, t.Precision, t.Scale)
 	case Embedding:
 		return fmt.Sprintf(`{"Embedding":%d}`, t.Dimension)
+	case Array:
+		return `{"Array":` + t.Element().WireJSON() + `}`
+	case Enum:
+		name, _ := json.Marshal(t.Enum.QualifiedName()) // a string always encodes
+		return `{"Enum":` + string(name) + `}`
 	}
 	return `"` + t.Kind.WireName() + `"`
 }
@@ -43,40 +83,20 @@ func (t Type) String() string {
 		return fmt.Sprintf("DECIMAL(%d,%d)", t.Precision, t.Scale)
 	case Embedding:
 		return fmt.Sprintf("EMBEDDING(%d)", t.Dimension)
+	case Array:
+		return t.Element().String() + "[]"
+	case Enum:
+		return t.Enum.QualifiedName()
 	}
-	return typeInfo[t.Kind].sql
-}
-
-// Name is the kind's name in SQL, without a size: DECIMAL.
-func (k TypeKind) Name() string { return typeInfo[k].sql }
-
-// spellings maps every SQL spelling of spec 1.6 (lower case, single spaces, without parameters).
-// pg_query's internal names (int4, bpchar, …) are spellings like any other.
-var spellings = map[string]TypeKind{
-	"boolean": Boolean, "bool": Boolean,
-	"smallint": SmallInt, "int2": SmallInt, "tinyint": SmallInt, "smallserial": SmallInt, "serial2": SmallInt,
-	"int": Int, "integer": Int, "int4": Int, "mediumint": Int, "serial": Int, "serial4": Int,
-	"bigint": BigInt, "int8": BigInt, "bigserial": BigInt, "serial8": BigInt,
-	"int unsigned": BigInt, "integer unsigned": BigInt, "unsigned int": BigInt, "unsigned integer": BigInt,
-	"bigint unsigned": BigInt, "unsigned bigint": BigInt,
-	"smallint unsigned": Int, "tinyint unsigned": SmallInt, "mediumint unsigned": Int,
-	"float": Float, "float4": Float, "real": Float,
-	"double": Double, "double precision": Double, "float8": Double,
-	"decimal": Decimal, "numeric": Decimal,
-	"text": Text, "varchar": Text, "char": Text, "character": Text, "character varying": Text, "bpchar": Text,
-	"string": Text, "name": Text,
-	"bytes": Bytes, "bytea": Bytes, "binary": Bytes, "varbinary": Bytes, "blob": Bytes,
-	"json": JSON, "jsonb": JSON,
-	"timestamp": Timestamp, "timestamptz": Timestamp, "timestamp with time zone": Timestamp,
-	"timestamp without time zone": Timestamp,
-	"datetime":                    DateTime, "date": Date,
-	"time": Time, "time without time zone": Time,
-	"uuid": UUID, "embedding": Embedding, "vector": Embedding, "file": File,
+	return t.Kind.Name()
 }
 
 // jsonbForm marks the types that were declared as JSONB. It stands where every version keeps a number, so that older
 // nodes hand it on.
 const jsonbForm = 1
+
+// JSONB is the type of columns that are declared so.
+var JSONB = Type{Kind: JSON, Precision: jsonbForm}
 
 // Canonical reports whether values are kept in the one form that equal documents have, as PostgreSQL's jsonb does. Those
 // of the type JSON stay as they were written.
@@ -84,7 +104,7 @@ func (t Type) Canonical() bool { return t.Kind == JSON && t.Precision == jsonbFo
 
 // Shown is the type as results have it, which do not tell JSONB from JSON.
 func (t Type) Shown() Type {
-	if t.Kind == JSON {
+	if t.Element().Kind == JSON {
 		t.Precision = 0
 	}
 	return t
@@ -186,13 +206,19 @@ const (
 	OIDJSONB       uint32 = 3802
 )
 
-// oidsOfArrays are PostgreSQL's types of arrays, by the type of their elements.
-var oidsOfArrays = map[uint32]uint32{OIDBool: 1000, OIDChar: 1002, OIDName: 1003, OIDInt2: 1005, OIDInt4: 1007, OIDText: 1009, OIDInt8: 1016,
-	OIDFloat4: 1021, OIDFloat8: 1022, OIDOID: 1028, OIDTimestamp: 1115, OIDDate: 1182, OIDTimestampTZ: 1185, OIDInterval: 1187, OIDNumeric: 1231, OIDUUID: 2951,
-	OIDBytea: 1001, OIDBPChar: 1014, OIDVarchar: 1015, OIDTime: 1183, OIDJSON: 199, OIDJSONB: 3807}
+// otherArrays are PostgreSQL's array types, by the type of their elements, for the types that are no TypeKind.
+var otherArrays = map[uint32]uint32{OIDChar: 1002, OIDName: 1003, OIDOID: 1028, OIDInterval: 1187, OIDBPChar: 1014, OIDVarchar: 1015, OIDJSON: 199}
 
 // ArrayOID is PostgreSQL's type of arrays of another; 0 when there is none.
-func ArrayOID(element uint32) uint32 { return oidsOfArrays[element] }
+func ArrayOID(element uint32) uint32 {
+	if _, array, ok := EnumOfOID(element); ok && !array {
+		return element + 1
+	}
+	if kind, ok := findKind(func(k *KindInfo) bool { return k.OID == element && k.ArrayOID != 0 }); ok {
+		return kind.Info().ArrayOID
+	}
+	return otherArrays[element]
+}
 
 // ResultArrayOID is ArrayOID for a result column. Released clients receive arrays of documents and of times as jsonb,
 // so it is 0 for those.
@@ -206,12 +232,20 @@ func ResultArrayOID(element uint32) uint32 {
 // ElementOID is the type of an array's elements; 0 when the type is no array.
 func ElementOID(array uint32) uint32 {
 	switch array {
+	case 0:
+		return 0
 	case OIDInt2Vector:
 		return OIDInt2
 	case OIDOIDVector:
 		return OIDOID
 	}
-	for element, of := range oidsOfArrays {
+	if _, isArray, ok := EnumOfOID(array); ok && isArray {
+		return array - 1
+	}
+	if kind, ok := findKind(func(k *KindInfo) bool { return k.ArrayOID == array }); ok {
+		return kind.Info().OID
+	}
+	for element, of := range otherArrays {
 		if of == array {
 			return element
 		}
@@ -225,10 +259,41 @@ func (c *Column) IsArray() bool { return c.PostgresOID != 0 && ElementOID(c.Post
 // IsVector reports whether a type is one of those of pg_catalog whose elements are counted from 0 and written with spaces between them.
 func IsVector(oid uint32) bool { return oid == OIDInt2Vector || oid == OIDOIDVector }
 
-// oids are the types of PostgreSQL that carry ours.
-var oids = map[TypeKind]uint32{Boolean: OIDBool, SmallInt: OIDInt2, Int: OIDInt4, BigInt: OIDInt8, Float: OIDFloat4, Double: OIDFloat8, Decimal: OIDNumeric,
-	Text: OIDText, Bytes: OIDBytea, JSON: OIDJSONB, Timestamp: OIDTimestamp, DateTime: OIDTimestampTZ, Date: OIDDate, Time: OIDTime, UUID: OIDUUID,
-	Embedding: OIDText, File: OIDText}
-
 // OID is the type of PostgreSQL that carries the type's values; 0 for no type.
-func (t Type) OID() uint32 { return oids[t.Kind] }
+func (t Type) OID() uint32 {
+	switch t.Kind {
+	case Array:
+		return ArrayOID(t.ElementOID())
+	case Enum:
+		return t.Enum.OID()
+	}
+	return t.Kind.Info().OID
+}
+
+// ElementOID is PostgreSQL's type of the elements of an array.
+func (t Type) ElementOID() uint32 { return cmp.Or(uint32(t.ElemOID), t.Element().OID()) }
+
+// ShownType is the type as which clients see a column: timestamps with a time zone are shown with it.
+func (c *Column) ShownType() Type {
+	switch t := c.Type; {
+	case c.WithTimeZone && t.Element().Kind == Timestamp:
+		return t.WithElement(DateTime)
+	case t.Elem == Text && c.Modifier.Padded:
+		return Type{Kind: Array, Elem: Text, ElemOID: uint16(OIDBPChar)}
+	case t.Elem == Text && c.Modifier.Length > 0:
+		return Type{Kind: Array, Elem: Text, ElemOID: uint16(OIDVarchar)}
+	case t.Elem == JSON && !t.Element().Canonical():
+		return Type{Kind: Array, Elem: JSON, ElemOID: uint16(OIDJSON)}
+	}
+	return c.Type
+}
+
+// Element describes the elements of an array column as a column of their own, and any other column as it is.
+func (c *Column) Element() *Column {
+	if c.Type.Kind != Array {
+		return c
+	}
+	element := *c
+	element.Type = c.Type.Element()
+	return &element
+}

@@ -34,9 +34,17 @@ func (d Dialect) Valid() bool { return d >= JSON && d <= Msgpack }
 
 // AppendValue appends one cell of a column of type t.
 func AppendValue(dst []byte, v datum.Datum, t catalog.Type, d Dialect) ([]byte, error) {
+	if t.Kind.Derived() && !v.IsNull() {
+		return AppendText(dst, datum.FormatText(v, t), d), nil
+	}
 	switch v.Kind() {
 	case datum.KindNull:
 		return AppendNull(dst, d), nil
+	case datum.KindEnum:
+		label, err := datum.Label(v, t)
+		return AppendText(dst, label, d), err
+	case datum.KindList:
+		return appendList(dst, v, t.Element(), d)
 	case datum.KindBool:
 		return appendBool(dst, v.AsBool(), d), nil
 	case datum.KindInt:
@@ -65,6 +73,19 @@ func AppendValue(dst []byte, v datum.Datum, t catalog.Type, d Dialect) ([]byte, 
 		return appendEmbedding(dst, v.AsText(), d), nil
 	}
 	return dst, dberr.New(dberr.Unsupported, "a value of kind %s cannot be returned", v.Kind())
+}
+
+func appendList(dst []byte, list datum.Datum, element catalog.Type, d Dialect) (_ []byte, err error) {
+	dst = AppendArrayStart(dst, list.Len(), d)
+	for i, v := range list.Elements() {
+		if i > 0 {
+			dst = AppendArraySeparator(dst, d)
+		}
+		if dst, err = AppendValue(dst, v, element, d); err != nil {
+			return dst, err
+		}
+	}
+	return AppendArrayEnd(dst, d), nil
 }
 
 // AppendNull appends NULL.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 )
 
 // cell appends the value of one row, which is not NULL.
@@ -28,7 +29,7 @@ type ColumnEncoder struct {
 // answered with Unsupported.
 func NewColumnEncoder(arr arrow.Array, t catalog.Type, d Dialect) (ColumnEncoder, error) {
 	c := ColumnEncoder{arr: arr, nulls: arr.NullN() > 0, dialect: d}
-	for _, find := range []func(arrow.Array, catalog.Type, Dialect) cell{numberCell, instantCell, bytesCell, otherCell} {
+	for _, find := range []func(arrow.Array, catalog.Type, Dialect) cell{derivedCell, numberCell, instantCell, bytesCell, otherCell} {
 		if c.cell = find(arr, t, d); c.cell != nil {
 			return c, nil
 		}
@@ -42,6 +43,16 @@ func (c *ColumnEncoder) Append(dst []byte, row int) ([]byte, error) {
 		return AppendNull(dst, c.dialect), nil
 	}
 	return c.cell(dst, row)
+}
+
+// derivedCell writes the text form of a type that has the Arrow type of another.
+func derivedCell(arr arrow.Array, t catalog.Type, d Dialect) cell {
+	if !t.Kind.Derived() {
+		return nil
+	}
+	return func(dst []byte, row int) ([]byte, error) {
+		return AppendValue(dst, rowbatch.DatumAt(arr, row, t), t, d)
+	}
 }
 
 func numberCell(arr arrow.Array, t catalog.Type, d Dialect) cell {
@@ -166,14 +177,14 @@ func binaryCell(a interface{ Value(int) []byte }, d Dialect) cell {
 	return func(dst []byte, row int) ([]byte, error) { return appendBytes(dst, text(a.Value(row)), d), nil }
 }
 
-func otherCell(arr arrow.Array, _ catalog.Type, d Dialect) cell {
+func otherCell(arr arrow.Array, t catalog.Type, d Dialect) cell {
 	switch a := arr.(type) {
 	case *array.Null:
 		return func(dst []byte, _ int) ([]byte, error) { return AppendNull(dst, d), nil }
 	case *array.Boolean:
 		return func(dst []byte, row int) ([]byte, error) { return appendBool(dst, a.Value(row), d), nil }
 	case array.ListLike:
-		return listCell(a, d)
+		return listCell(a, t.Element(), d)
 	case array.ExtensionArray:
 		storage := a.Storage()
 		inner, err := NewColumnEncoder(storage, extensionType(a), d)
@@ -192,9 +203,9 @@ func extensionType(a array.ExtensionArray) catalog.Type {
 	return catalog.Type{}
 }
 
-// listCell serves EMBEDDING columns, and lists an engine's function returned.
-func listCell(a array.ListLike, d Dialect) cell {
-	inner, err := NewColumnEncoder(a.ListValues(), catalog.Type{}, d)
+// listCell serves arrays, EMBEDDING columns, and lists an engine's function returned.
+func listCell(a array.ListLike, element catalog.Type, d Dialect) cell {
+	inner, err := NewColumnEncoder(a.ListValues(), element, d)
 	if err != nil {
 		return nil
 	}

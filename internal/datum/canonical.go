@@ -1,6 +1,8 @@
 package datum
 
-import "math"
+import (
+	"math"
+)
 
 // Canonical returns the one form of a value that all values equal to it share, so that == finds what Compare
 // calls equal among values of one kind: floats have two zeros and many NaNs, decimals trailing zeros.
@@ -15,6 +17,8 @@ func Canonical(d Datum) Datum {
 		}
 	case KindDecimal:
 		return shortest(d)
+	case KindList:
+		return mapped(d, Canonical)
 	}
 	return d
 }

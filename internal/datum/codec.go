@@ -15,6 +15,7 @@ import (
 //	float                        8 bytes big-endian IEEE 754
 //	decimal                      scale byte, 8 bytes high word, 8 bytes low word, big-endian
 //	text, bytes, uuid, embedding uvarint length, bytes
+//	enum                         uvarint length, the rank
 //	list                         uvarint length, the encoded elements
 //	interval                     varint months, varint days, varint microseconds
 //
@@ -82,7 +83,7 @@ func Decode(src []byte) (d Datum, rest []byte, err error) {
 		return decodeInterval(src)
 	case KindList:
 		return decodeList(src)
-	case KindText, KindBytes, KindUUID, KindEmbedding:
+	case KindText, KindBytes, KindUUID, KindEmbedding, KindEnum:
 		n, w := binary.Uvarint(src)
 		if w <= 0 || n > uint64(len(src)-w) {
 			return Null, nil, corrupt("length beyond the end")
@@ -128,7 +129,10 @@ func DecodeShared(src []byte, d *Datum) (rest []byte, err error) {
 	}
 	kind := Kind(src[0])
 	switch kind {
-	case KindText, KindBytes, KindUUID, KindEmbedding:
+	case KindText, KindBytes, KindUUID, KindEmbedding, KindEnum:
+	case KindList:
+		*d, rest, err = decodeSharedList(src[1:])
+		return rest, err
 	case KindInt, KindTimestamp:
 		i, rest, err := varint(src[1:])
 		*d = Datum{kind: kind, i: i}
@@ -160,7 +164,7 @@ func Skip(src []byte) (rest []byte, err error) {
 }
 
 func hasLength(k Kind) bool {
-	return k == KindText || k == KindBytes || k == KindUUID || k == KindEmbedding
+	return k == KindText || k == KindBytes || k == KindUUID || k == KindEmbedding || k == KindEnum || k == KindList
 }
 
 func cutBody(kind Kind, src []byte) (body, rest []byte, err error) {

@@ -47,6 +47,8 @@ func compareSame(a, b Datum) (int, bool) {
 		return compareInterval(a, b), true
 	case KindEmbedding:
 		return compareEmbedding(a, b), true
+	case KindList:
+		return compareLists(a, b)
 	}
 	return strings.Compare(a.s, b.s), true
 }

@@ -8,49 +8,28 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
-// Convert makes d a value of type t, as assigning it to a column of that type does: text is read as a
-// literal, numbers are rounded and checked against the type's range, dates and timestamps become
-// each other, and integers become dates, times and timestamps in the units results show them
-// in (days, microseconds), so that a value read from a result can be written back.
-func Convert(d Datum, t catalog.Type) (Datum, error) {
-	if d.kind == KindNull {
-		return Null, nil
+func toFloat(d Datum, t catalog.Type) (Datum, error) {
+	if !d.numeric() {
+		return Null, noConversion(d, t)
 	}
-	if d.kind == KindText && KindOf(t) != KindText {
-		return ParseText(t, d.s)
+	return narrowFloat(t, d.ToFloat())
+}
+
+func toText(d Datum, t catalog.Type) (Datum, error) {
+	if d.kind == KindEnum { // only its own type knows the label
+		return Null, noConversion(d, t)
 	}
-	switch t.Kind {
-	case catalog.Boolean:
-		if d.kind == KindBool {
-			return d, nil
-		}
-	case catalog.SmallInt, catalog.Int, catalog.BigInt:
-		return toInt(d, t)
-	case catalog.Float, catalog.Double:
-		if d.numeric() {
-			return narrowFloat(t, d.ToFloat())
-		}
-	case catalog.Decimal:
-		return toDecimal(d, t)
-	case catalog.Text:
-		return Text(FormatText(d, naturalType(d))), nil
-	case catalog.JSON, catalog.File:
-		return toJSON(d, t)
-	case catalog.Timestamp, catalog.DateTime, catalog.Date, catalog.Time:
-		return toInstant(d, t)
-	case catalog.Embedding:
-		if d.kind == KindEmbedding && len(d.s) == 4*int(t.Dimension) {
-			return d, nil
-		}
-		if d.kind == KindEmbedding {
-			return Null, dberr.New(dberr.InvalidArgument, "%s needs %d numbers, got %d", t, t.Dimension, len(d.s)/4)
-		}
-	default:
-		if d.kind == KindOf(t) {
-			return d, nil
-		}
+	return Text(FormatText(d, naturalType(d))), nil
+}
+
+func toEmbedding(d Datum, t catalog.Type) (Datum, error) {
+	switch {
+	case d.kind != KindEmbedding:
+		return Null, noConversion(d, t)
+	case len(d.s) != 4*int(t.Dimension):
+		return Null, dberr.New(dberr.InvalidArgument, "%s needs %d numbers, got %d", t, t.Dimension, len(d.s)/4)
 	}
-	return Null, noConversion(d, t)
+	return d, nil
 }
 
 func noConversion(d Datum, t catalog.Type) error {
@@ -103,11 +82,9 @@ func toDecimal(d Datum, t catalog.Type) (Datum, error) {
 	return Null, noConversion(d, t)
 }
 
-// toJSON accepts JSON text, and numbers, booleans and NULL as the JSON values they are.
+// toJSON accepts numbers and booleans as the JSON values they are.
 func toJSON(d Datum, t catalog.Type) (Datum, error) {
 	switch d.kind {
-	case KindText:
-		return jsonText(t, d.s)
 	case KindBool, KindInt, KindDecimal:
 		return Text(FormatText(d, naturalType(d))), nil
 	case KindFloat:

@@ -14,7 +14,7 @@ import (
 // Kind is a value's type without its parameters. The values are part of the row format.
 type Kind uint8
 
-// The kinds. KindInterval and KindList exist in expressions only, never in rows.
+// The kinds. KindInterval exists in expressions only, never in rows.
 const (
 	KindNull      Kind = 0
 	KindBool      Kind = 1
@@ -30,6 +30,7 @@ const (
 	KindEmbedding Kind = 11 // float32 little-endian, concatenated
 	KindInterval  Kind = 12
 	KindList      Kind = 13 // an array or a record: see List
+	KindEnum      Kind = 14 // the rank of a label: see catalog.EnumType
 )
 
 // Datum is an immutable value. The zero Datum is NULL.
@@ -175,40 +176,16 @@ var (
 	decimalLimit = new(big.Int).Exp(big.NewInt(10), big.NewInt(38), nil)
 )
 
-// KindOf returns the kind that holds values of a column type.
-func KindOf(t catalog.Type) Kind {
-	switch t.Kind {
-	case catalog.Boolean:
-		return KindBool
-	case catalog.SmallInt, catalog.Int, catalog.BigInt:
-		return KindInt
-	case catalog.Float, catalog.Double:
-		return KindFloat
-	case catalog.Decimal:
-		return KindDecimal
-	case catalog.Text, catalog.JSON, catalog.File:
-		return KindText
-	case catalog.Bytes:
-		return KindBytes
-	case catalog.Timestamp, catalog.DateTime:
-		return KindTimestamp
-	case catalog.Date:
-		return KindDate
-	case catalog.Time:
-		return KindTime
-	case catalog.UUID:
-		return KindUUID
-	case catalog.Embedding:
-		return KindEmbedding
-	}
-	panic(fmt.Sprintf("datum: type kind %d has no datum kind", t.Kind))
-}
-
 // Zero is the smallest or simplest value of a column type that is not NULL.
 func Zero(t catalog.Type) Datum {
-	d := Datum{kind: KindOf(t), scale: t.Scale}
-	if d.kind == KindUUID {
+	d := Datum{kind: KindOf(t)}
+	switch labels := t.Enum.Labels(); {
+	case d.kind == KindDecimal:
+		d.scale = t.Scale
+	case d.kind == KindUUID:
 		return UUID([16]byte{})
+	case d.kind == KindEnum && len(labels) > 0:
+		return Enum(string(labels[0].GetRank()))
 	}
 	return d
 }
@@ -218,7 +195,7 @@ func Zero(t catalog.Type) Datum {
 func Equal(a, b Datum) bool { return a == b }
 
 var kindNames = [...]string{"null", "boolean", "integer", "float", "decimal", "text", "bytes",
-	"timestamp", "date", "time", "uuid", "embedding", "interval", "list"}
+	"timestamp", "date", "time", "uuid", "embedding", "interval", "list", "enum"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

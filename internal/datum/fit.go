@@ -18,6 +18,10 @@ func Assign(d Datum, c *catalog.Column) (Datum, error) {
 	if err != nil || c.Modifier == (catalog.Modifier{}) || d.IsNull() {
 		return d, err
 	}
+	if d.kind == KindList {
+		element := c.Element()
+		return MapList(d, func(d Datum) (Datum, error) { return fit(d, element) })
+	}
 	return fit(d, c)
 }
 
@@ -73,6 +77,9 @@ func rounded(d Datum, digits int) Datum {
 
 // Shown is a value of a column as clients see it: CHAR(n) has its length.
 func Shown(d Datum, c *catalog.Column) Datum {
+	if c.Modifier.Padded && d.kind == KindList {
+		return mapped(d, func(element Datum) Datum { return Shown(element, c) })
+	}
 	if !c.Modifier.Padded || d.Kind() != KindText {
 		return d
 	}

@@ -11,7 +11,7 @@ import (
 // FormatText writes a value as PostgreSQL's cast to text does. The type tells FLOAT from DOUBLE and
 // TIMESTAMP from DATETIME. NULL gives an empty string.
 func FormatText(d Datum, t catalog.Type) string {
-	if d.kind == KindText {
+	if d.kind == KindText && !t.Kind.Derived() {
 		return d.s
 	}
 	return string(AppendText(nil, d, t))
@@ -19,7 +19,15 @@ func FormatText(d Datum, t catalog.Type) string {
 
 // AppendText appends what FormatText returns.
 func AppendText(dst []byte, d Datum, t catalog.Type) []byte {
+	if c := &conversions[t.Kind]; c.Format != nil && d.kind == c.Kind {
+		return c.Format(dst, d)
+	}
 	switch d.kind {
+	case KindEnum:
+		label, _ := t.Enum.Label(d.s) // a reader has at least the version of the table that wrote the row
+		return append(dst, label...)
+	case KindList:
+		return appendArrayOf(dst, d, t)
 	case KindBool:
 		return strconv.AppendBool(dst, d.AsBool())
 	case KindInt:

@@ -83,6 +83,11 @@ func (d Datum) AsList() []Datum {
 const listDepthMax = 2048
 
 func decodeList(src []byte) (Datum, []byte, error) {
+	d, rest, err := decodeSharedList(src)
+	return d.Clone(), rest, err
+}
+
+func decodeSharedList(src []byte) (Datum, []byte, error) {
 	body, rest, err := cutBody(KindList, src)
 	if err != nil {
 		return Null, nil, err
@@ -91,7 +96,7 @@ func decodeList(src []byte) (Datum, []byte, error) {
 	if err != nil {
 		return Null, nil, err
 	}
-	return Datum{kind: KindList, i: n, s: string(body)}, rest, nil
+	return Datum{kind: KindList, i: n, s: unsafe.String(unsafe.SliceData(body), len(body))}, rest, nil
 }
 
 // countElements validates the body of a list.

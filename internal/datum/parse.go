@@ -13,39 +13,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/jsonb"
 )
 
-// ParseText reads a value of type t from its text form, as PostgreSQL reads a quoted literal.
-func ParseText(t catalog.Type, s string) (Datum, error) {
-	switch t.Kind {
-	case catalog.Boolean:
-		return parseBool(t, s)
-	case catalog.SmallInt, catalog.Int, catalog.BigInt:
-		return parseInt(t, s)
-	case catalog.Float, catalog.Double:
-		return parseFloat(t, s)
-	case catalog.Decimal:
-		d, err := parseDecimal(t, s)
-		if err != nil {
-			return Null, err
-		}
-		return Rescale(d, t)
-	case catalog.Text:
-		return Text(s), nil
-	case catalog.JSON, catalog.File:
-		return jsonText(t, s)
-	case catalog.Bytes:
-		return parseBytes(t, s)
-	case catalog.Timestamp, catalog.DateTime:
-		return parseTimestamp(t, s)
-	case catalog.Date:
-		return parseDate(t, s)
-	case catalog.Time:
-		return parseTime(t, s)
-	case catalog.UUID:
-		return parseUUID(t, s)
-	case catalog.Embedding:
-		return parseEmbedding(t, s)
+func parseScaled(t catalog.Type, s string) (Datum, error) {
+	d, err := parseDecimal(t, s)
+	if err != nil {
+		return Null, err
 	}
-	return Null, dberr.New(dberr.InvalidArgument, "unknown type %d", t.Kind)
+	return Rescale(d, t)
 }
 
 func parseBool(t catalog.Type, s string) (Datum, error) {

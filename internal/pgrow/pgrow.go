@@ -11,12 +11,7 @@ import (
 )
 
 // TypeOf is the type as which clients see a column: moments with a time zone are shown with it.
-func TypeOf(c *catalog.Column) catalog.Type {
-	if c.WithTimeZone && c.Type.Kind == catalog.Timestamp {
-		return catalog.Type{Kind: catalog.DateTime}
-	}
-	return c.Type
-}
+func TypeOf(c *catalog.Column) catalog.Type { return c.ShownType() }
 
 // FormatAt is the format of value i, 0 for text and 1 for binary, as a Bind message says: no code means text for all, one counts for all.
 func FormatAt[T int16 | int32](codes []T, i int) T {
@@ -77,7 +72,12 @@ const (
 )
 
 func appendBinary(dst []byte, d datum.Datum, t catalog.Type) []byte {
-	switch t.Kind {
+	if send := datum.ConversionsOf(t.Kind).Send; send != nil {
+		return send(dst, d)
+	}
+	switch t.Kind.Physical() {
+	case catalog.Array:
+		return appendBinaryArray(dst, d, t)
 	case catalog.Boolean:
 		if d.AsBool() {
 			return append(dst, 1)
@@ -105,6 +105,26 @@ func appendBinary(dst []byte, d datum.Datum, t catalog.Type) []byte {
 		return appendNumeric(dst, d, t)
 	}
 	return datum.AppendText(dst, d, t)
+}
+
+// appendBinaryArray writes the dimensions, whether there are NULLs, the type of the elements, the bounds and the elements.
+func appendBinaryArray(dst []byte, d datum.Datum, t catalog.Type) []byte {
+	element, oid := t.Element(), t.ElementOID()
+	if oid == catalog.OIDJSON { // which has no version byte
+		element = catalog.Type{Kind: catalog.Text}
+	}
+	dst = binary.BigEndian.AppendUint32(dst, uint32(min(d.Len(), 1)))
+	hasNulls := len(dst) + 3
+	dst = binary.BigEndian.AppendUint32(append(dst, 0, 0, 0, 0), oid)
+	if d.Len() > 0 {
+		dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, uint32(d.Len())), 1)
+	}
+	for _, v := range d.Elements() {
+		if dst = Append(dst, v, element, binaryFormat); v.IsNull() {
+			dst[hasNulls] = 1
+		}
+	}
+	return dst
 }
 
 const (

@@ -41,15 +41,19 @@ func (b *Builder) Reserve(rows int) {
 // Append adds the row's value of column i. Each column needs one value before EndRow. The value's memory
 // may be reused afterwards.
 func (b *Builder) Append(i int, d datum.Datum) error {
+	return b.append(b.cols[i], &b.columns[i].Type, i, d)
+}
+
+// append adds a value of type t to column i, or to the elements of its arrays.
+func (b *Builder) append(to array.Builder, t *catalog.Type, i int, d datum.Datum) error {
 	if d.IsNull() {
-		b.cols[i].AppendNull()
+		to.AppendNull()
 		return nil
 	}
-	t := b.columns[i].Type
-	if d.Kind() != datum.KindOf(t) {
+	if d.Kind() != datum.KindOf(*t) {
 		return b.mismatch(i, d)
 	}
-	switch c := b.cols[i].(type) {
+	switch c := to.(type) {
 	case *array.BooleanBuilder:
 		c.Append(d.AsBool())
 	case *array.Int16Builder:
@@ -84,16 +88,20 @@ func (b *Builder) Append(i int, d datum.Datum) error {
 	case *array.Time64Builder:
 		c.Append(arrow.Time64(d.AsInt()))
 	default:
-		return b.appendBytes(i, d)
+		return b.appendBytes(to, t, i, d)
 	}
 	return nil
 }
 
 // appendBytes adds values that are not of one machine word.
-func (b *Builder) appendBytes(i int, d datum.Datum) error {
+func (b *Builder) appendBytes(to array.Builder, t *catalog.Type, i int, d datum.Datum) (err error) {
 	s := d.AsText()
-	b.bytes += len(s)
-	switch c := b.cols[i].(type) {
+	if d.Kind() == datum.KindEnum {
+		if s, err = datum.Label(d, *t); err != nil {
+			return err
+		}
+	}
+	switch c := to.(type) {
 	case *array.StringBuilder:
 		c.Append(s)
 	case *array.BinaryBuilder:
@@ -102,13 +110,27 @@ func (b *Builder) appendBytes(i int, d datum.Datum) error {
 		c.Append([]byte(s))
 	case *array.FixedSizeListBuilder:
 		v := d.AsEmbedding()
-		if len(v) != int(b.columns[i].Type.Dimension) {
+		if len(v) != int(t.Dimension) {
 			return b.mismatch(i, d)
 		}
 		c.Append(true)
 		c.ValueBuilder().(*array.Float32Builder).AppendValues(v, nil)
+	case *array.ListBuilder:
+		return b.appendList(c, t.Element(), i, d)
 	default:
 		return b.mismatch(i, d)
+	}
+	b.bytes += len(s)
+	return nil
+}
+
+func (b *Builder) appendList(to *array.ListBuilder, element catalog.Type, i int, list datum.Datum) error {
+	to.Append(true)
+	b.bytes += list.Len() * cellBytes
+	for _, d := range list.Elements() {
+		if err := b.append(to.ValueBuilder(), &element, i, d); err != nil {
+			return err
+		}
 	}
 	return nil
 }

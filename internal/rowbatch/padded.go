@@ -27,7 +27,7 @@ func ShownSchema(columns []catalog.Column) (*arrow.Schema, error) {
 	}
 	fields := schema.Fields()
 	for i := range columns {
-		if m := columns[i].Modifier; m.Length > 0 && columns[i].Type.Kind == catalog.Text {
+		if m := columns[i].Modifier; m.Length > 0 && columns[i].Type.Element().Kind == catalog.Text {
 			key, oid := LengthKey, catalog.OIDVarchar
 			if m.Padded {
 				key, oid = PaddedKey, catalog.OIDBPChar
@@ -36,6 +36,9 @@ func ShownSchema(columns []catalog.Column) (*arrow.Schema, error) {
 		}
 		if columns[i].WithTimeZone {
 			fields[i] = Zoned(fields[i])
+		}
+		if columns[i].Type.Kind == catalog.Array {
+			fields[i] = WithPostgresOID(fields[i], columns[i].ShownType().OID())
 		}
 		if oid := columns[i].PostgresOID; oid != 0 {
 			fields[i] = WithPostgresOID(fields[i], oid)
@@ -73,10 +76,14 @@ func IsZoned(f arrow.Field) bool { return f.Metadata.FindKey(ZoneKey) >= 0 }
 
 // ShownType is the type as which clients see a field.
 func ShownType(f arrow.Field) catalog.Type {
+	t := TypeOf(f)
 	if IsZoned(f) {
-		return catalog.Type{Kind: catalog.DateTime}
+		return t.WithElement(catalog.DateTime)
 	}
-	return TypeOf(f)
+	if t.Elem == catalog.Text || t.Elem == catalog.JSON {
+		t.ElemOID = uint16(catalog.ElementOID(PostgresOID(f)))
+	}
+	return t
 }
 
 // padding is the length that a field's values are filled up to; 0: they stay as they are.
@@ -104,24 +111,37 @@ func Pad(rec arrow.RecordBatch) arrow.RecordBatch {
 	columns := make([]arrow.Array, rec.NumCols())
 	for i := range columns {
 		columns[i] = rec.Column(i)
-		texts, ok := columns[i].(*array.String)
-		n := padding(rec.Schema().Field(i))
-		if n == 0 || !ok {
-			continue
+		if n := padding(rec.Schema().Field(i)); n > 0 {
+			columns[i] = padded(columns[i], n)
+			defer columns[i].Release()
 		}
-		b := array.NewStringBuilder(memory.DefaultAllocator)
-		defer b.Release()
-		for row := range texts.Len() {
-			if texts.IsNull(row) {
-				b.AppendNull()
-			} else {
-				b.Append(datum.Pad(texts.Value(row), n))
-			}
-		}
-		columns[i] = b.NewArray()
-		defer columns[i].Release()
 	}
 	return array.NewRecordBatch(rec.Schema(), columns, rec.NumRows())
+}
+
+// padded fills strings, or the strings in lists, up to n characters. The caller releases the result.
+func padded(column arrow.Array, n int) arrow.Array {
+	switch c := column.(type) {
+	case *array.String:
+		b := array.NewStringBuilder(memory.DefaultAllocator)
+		defer b.Release()
+		for row := range c.Len() {
+			if c.IsNull(row) {
+				b.AppendNull()
+			} else {
+				b.Append(datum.Pad(c.Value(row), n))
+			}
+		}
+		return b.NewArray()
+	case *array.List:
+		elements := padded(c.ListValues(), n)
+		defer elements.Release()
+		data := array.NewData(c.DataType(), c.Len(), c.Data().Buffers(), []arrow.ArrayData{elements.Data()}, c.NullN(), c.Data().Offset())
+		defer data.Release()
+		return array.MakeFromData(data)
+	}
+	column.Retain()
+	return column
 }
 
 // IsPadded reports whether a field is a CHAR(n) column that Pad fills.

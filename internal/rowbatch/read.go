@@ -22,6 +22,12 @@ func DatumAt(col arrow.Array, i int, t catalog.Type) datum.Datum {
 	if d.IsNull() || d.Kind() == datum.KindOf(t) {
 		return d
 	}
+	if t.Kind == catalog.Enum && d.Kind() == datum.KindText {
+		if rank, ok := t.Enum.Rank(d.AsText()); ok {
+			return datum.Enum(rank)
+		}
+		return d // the label of another version: codecs refuse the text, whereas NULL would pass
+	}
 	return textAt(col, i, t)
 }
 
@@ -60,6 +66,11 @@ func cellAt(col arrow.Array, i int, t catalog.Type) datum.Datum {
 			return embeddingAt(c, i)
 		}
 	}
+	if t.Kind == catalog.Array {
+		if lists, ok := col.(array.ListLike); ok {
+			return listAt(lists, i, t.Element())
+		}
+	}
 	return otherAt(col, i, t)
 }
 
@@ -79,7 +90,7 @@ func otherAt(col arrow.Array, i int, t catalog.Type) datum.Datum {
 	case *array.BinaryView:
 		return datum.Bytes(c.Value(i))
 	case *array.FixedSizeBinary:
-		if v := c.Value(i); t.Kind == catalog.UUID && len(v) == 16 {
+		if v := c.Value(i); t.Kind.Physical() == catalog.UUID && len(v) == 16 {
 			return datum.UUID([16]byte(v))
 		}
 		return datum.Bytes(c.Value(i))
@@ -129,6 +140,14 @@ func decimalAt(v decimal128.Num, scale int32, t catalog.Type) datum.Datum {
 		return datum.Null
 	}
 	return datum.Decimal(v.HighBits(), v.LowBits(), uint8(scale))
+}
+
+func listAt(lists array.ListLike, i int, element catalog.Type) datum.Datum {
+	var list datum.ListBuilder
+	for at, end := lists.ValueOffsets(i); at < end; at++ {
+		list.Add(DatumShared(lists.ListValues(), int(at), element))
+	}
+	return list.List()
 }
 
 func embeddingAt(c *array.FixedSizeList, i int) datum.Datum {

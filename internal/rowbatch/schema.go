@@ -7,6 +7,7 @@
 package rowbatch
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -21,6 +22,8 @@ import (
 const (
 	// TypeKey holds the column's type as JSON responses show it (catalog.Type.WireJSON).
 	TypeKey = "kalam.type"
+	// EnumKey holds the definition of an enum, in base64. Batches have the labels, and so do Parquet files.
+	EnumKey = "kalam.enum"
 	// FlagsKey holds a comma separated list of pk, nn and uq.
 	FlagsKey = "kalam.flags"
 	// ColumnIDKey holds the column's permanent id.
@@ -35,7 +38,13 @@ const (
 
 // ArrowType is the Arrow type that carries values of t.
 func ArrowType(t catalog.Type) (arrow.DataType, error) {
-	switch t.Kind {
+	switch t.Kind.Physical() {
+	case catalog.Array:
+		element, err := ArrowType(t.Element())
+		if err != nil {
+			return nil, err
+		}
+		return arrow.ListOf(element), nil
 	case catalog.Boolean:
 		return arrow.FixedWidthTypes.Boolean, nil
 	case catalog.SmallInt:
@@ -50,7 +59,7 @@ func ArrowType(t catalog.Type) (arrow.DataType, error) {
 		return arrow.PrimitiveTypes.Float64, nil
 	case catalog.Decimal:
 		return &arrow.Decimal128Type{Precision: int32(t.Precision), Scale: int32(t.Scale)}, nil
-	case catalog.Text, catalog.JSON, catalog.File:
+	case catalog.Text, catalog.JSON, catalog.File, catalog.Enum:
 		return arrow.BinaryTypes.String, nil
 	case catalog.Bytes:
 		return arrow.BinaryTypes.Binary, nil
@@ -91,6 +100,9 @@ func SchemaOf(columns []catalog.Column) (*arrow.Schema, error) {
 		fields[i] = arrow.Field{Name: c.Name, Type: dt, Nullable: true,
 			Metadata: arrow.NewMetadata([]string{TypeKey, FlagsKey, ColumnIDKey},
 				[]string{c.Type.WireJSON(), flagsOf(c), strconv.FormatUint(uint64(c.ID), 10)})}
+		if e := c.Type.Enum; !e.IsZero() {
+			fields[i] = withKey(fields[i], EnumKey, base64.StdEncoding.EncodeToString([]byte(e.Encoded())))
+		}
 	}
 	return arrow.NewSchema(fields, nil), nil
 }
@@ -116,6 +128,30 @@ func ColumnsOf(schema *arrow.Schema) []catalog.Column {
 		columns[i] = ColumnOf(schema.Field(i))
 	}
 	return columns
+}
+
+// InputColumns is ColumnsOf for rows that are written to a table. Enums are read as their labels, because the table's
+// column may have another type.
+func InputColumns(schema *arrow.Schema) []catalog.Column {
+	columns := ColumnsOf(schema)
+	for i := range columns {
+		columns[i].Type = columns[i].Type.Portable()
+	}
+	return columns
+}
+
+// ListType is the array type nearest to a field that holds lists of scalars. TypeOf reads such a field as JSON unless its
+// metadata says otherwise, and JSON has no form for some elements.
+func ListType(f arrow.Field) (_ catalog.Type, ok bool) {
+	list, ok := f.Type.(arrow.ListLikeType)
+	if !ok || f.Type.ID() == arrow.MAP {
+		return catalog.Type{}, false
+	}
+	if t := TypeOf(f); t.Kind == catalog.Array {
+		return t.Portable(), true
+	}
+	t := catalog.ArrayOf(nearest(list.Elem()))
+	return t, t.Check() == nil
 }
 
 // ColumnOf reads one field back.
@@ -152,28 +188,47 @@ func ColumnID(f arrow.Field) (uint32, bool) {
 // type for its Arrow type (computed columns carry no metadata). Every field has a type: what fits
 // nothing is Text.
 func TypeOf(f arrow.Field) catalog.Type {
-	if s, ok := f.Metadata.GetValue(TypeKey); ok {
-		if t, ok := parseType(s); ok {
-			if dt, err := ArrowType(t); err == nil && arrow.TypeEqual(dt, f.Type) {
-				return t
-			}
+	if t, ok := DeclaredType(f); ok {
+		if dt, err := ArrowType(t); err == nil && arrow.TypeEqual(dt, f.Type) {
+			return t
 		}
 	}
 	return nearest(f.Type)
 }
 
-// wireKinds finds a kind by its name in JSON.
-var wireKinds = func() map[string]catalog.TypeKind {
-	m := map[string]catalog.TypeKind{}
-	for k := catalog.Boolean; k <= catalog.File; k++ {
-		m[k.WireName()] = k
+// DeclaredType is the column type that the metadata of a field names, whatever its Arrow type is.
+func DeclaredType(f arrow.Field) (catalog.Type, bool) {
+	s, _ := f.Metadata.GetValue(TypeKey)
+	inner, array := strings.CutPrefix(s, `{"Array":`)
+	if array {
+		s = strings.TrimSuffix(inner, "}")
 	}
-	return m
-}()
+	var t catalog.Type
+	var ok bool
+	if strings.HasPrefix(s, `{"Enum":`) {
+		t, ok = enumOf(f)
+	} else if s != "" {
+		t, ok = parseType(s)
+	}
+	if array {
+		t = catalog.ArrayOf(t)
+	}
+	return t, ok && t.Check() == nil
+}
+
+func enumOf(f arrow.Field) (catalog.Type, bool) {
+	text, there := f.Metadata.GetValue(EnumKey)
+	encoded, err := base64.StdEncoding.DecodeString(text)
+	if !there || err != nil {
+		return catalog.Type{}, false
+	}
+	e, err := catalog.DecodeEnum(encoded)
+	return catalog.Type{Kind: catalog.Enum, Enum: e}, err == nil
+}
 
 func parseType(s string) (catalog.Type, bool) {
 	if name, quoted := strings.CutPrefix(s, `"`); quoted {
-		k, ok := wireKinds[strings.TrimSuffix(name, `"`)]
+		k, ok := catalog.KindOfWireName(strings.TrimSuffix(name, `"`))
 		return catalog.Type{Kind: k}, ok && k != catalog.Decimal && k != catalog.Embedding
 	}
 	var p struct {

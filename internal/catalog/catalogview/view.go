@@ -67,6 +67,7 @@ type State struct {
 	Storages map[string]*catalogv1.Storage
 	Topics   map[uint32]*catalogv1.Topic
 	Views    map[uint32]*catalogv1.View
+	Types    map[uint32]Type
 	Topology
 
 	byName map[string]*catalog.Table // by namespace.name
@@ -93,6 +94,27 @@ func (s *State) View(namespace, name string) (*catalogv1.View, bool) {
 	}
 	v, ok := s.views[catalog.FoldName(namespace)+"."+catalog.FoldName(name)]
 	return v, ok
+}
+
+// Type is an enum type with its owner.
+type Type struct {
+	catalog.EnumType
+	Owner string
+}
+
+// Type finds an enum type by its names in any case. Only binding and DDL ask for one, so there is no map of the names.
+func (s *State) Type(namespace, name string) (Type, bool) {
+	namespace, name = catalog.FoldName(namespace), catalog.FoldName(name)
+	for _, t := range s.Types {
+		if p := t.Proto(); p.GetName() == name && p.GetNamespace() == namespace {
+			return t, true
+		}
+	}
+	return Type{}, false
+}
+
+func (s *State) putType(p *catalogv1.EnumType) {
+	s.Types[p.GetId()] = Type{EnumType: catalog.EnumFromProto(p), Owner: p.GetOwner()}
 }
 
 // NoTable is the error for a name that no table has.
@@ -371,7 +393,8 @@ func (v *View) apply(m *catalogv1.WatchResponse) {
 		next = v.State().sameContent()
 		ev.UserChanged = e.UserChanged
 	case *catalogv1.WatchResponse_NamespaceCreated, *catalogv1.WatchResponse_NamespaceDropped, *catalogv1.WatchResponse_TableChanged, *catalogv1.WatchResponse_TableDropped,
-		*catalogv1.WatchResponse_TopicChanged, *catalogv1.WatchResponse_TopicDropped, *catalogv1.WatchResponse_ViewChanged, *catalogv1.WatchResponse_ViewDropped:
+		*catalogv1.WatchResponse_TopicChanged, *catalogv1.WatchResponse_TopicDropped, *catalogv1.WatchResponse_ViewChanged, *catalogv1.WatchResponse_ViewDropped,
+		*catalogv1.WatchResponse_TypeChanged, *catalogv1.WatchResponse_TypeDropped:
 		next = v.State().clone()
 		ev.TableChanged, ev.TableDropped = next.change(m), m.GetTableDropped()
 	case *catalogv1.WatchResponse_NodeChanged:
@@ -422,7 +445,11 @@ func (v *View) replace(next *State, ev Event) {
 func fromSnapshot(p *catalogv1.Snapshot) *State {
 	s := &State{ClusterID: p.GetClusterId(), Shards: shardmap.Even(p.GetShards()), Topology: topologyFrom(p),
 		Namespaces: map[string]Namespace{}, Tables: map[uint32]*catalog.Table{}, byName: map[string]*catalog.Table{}, Storages: map[string]*catalogv1.Storage{},
-		Topics: map[uint32]*catalogv1.Topic{}, topics: map[string]uint32{}, Views: map[uint32]*catalogv1.View{}, views: map[string]*catalogv1.View{}}
+		Topics: map[uint32]*catalogv1.Topic{}, topics: map[string]uint32{}, Views: map[uint32]*catalogv1.View{}, views: map[string]*catalogv1.View{},
+		Types: map[uint32]Type{}}
+	for _, t := range p.GetTypes() {
+		s.putType(t)
+	}
 	for _, t := range p.GetTopics() {
 		s.putTopic(t)
 	}
@@ -456,11 +483,11 @@ func (s *State) clone() *State {
 	c := *s
 	c.Namespaces, c.Tables, c.byName = maps.Clone(s.Namespaces), maps.Clone(s.Tables), maps.Clone(s.byName)
 	c.Topics, c.topics = maps.Clone(s.Topics), maps.Clone(s.topics)
-	c.Views, c.views = maps.Clone(s.Views), maps.Clone(s.views)
+	c.Views, c.views, c.Types = maps.Clone(s.Views), maps.Clone(s.views), maps.Clone(s.Types)
 	return &c
 }
 
-// change follows an event about a namespace, a topic, a view or a table, which it returns.
+// change follows an event about a namespace, a topic, a view, a type or a table, which it returns.
 func (s *State) change(m *catalogv1.WatchResponse) *catalog.Table {
 	switch e := m.GetEvent().(type) {
 	case *catalogv1.WatchResponse_NamespaceCreated:
@@ -484,6 +511,10 @@ func (s *State) change(m *catalogv1.WatchResponse) *catalog.Table {
 		s.putView(e.ViewChanged)
 	case *catalogv1.WatchResponse_ViewDropped:
 		s.dropView(e.ViewDropped)
+	case *catalogv1.WatchResponse_TypeChanged:
+		s.putType(e.TypeChanged)
+	case *catalogv1.WatchResponse_TypeDropped:
+		delete(s.Types, e.TypeDropped)
 	}
 	return nil
 }

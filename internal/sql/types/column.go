@@ -12,6 +12,10 @@ import (
 func OfColumn(c *catalog.Column) Type {
 	var t Type
 	switch c.Type.Kind {
+	case catalog.Array:
+		t = ArrayOf(OfColumn(c.Element())).NativeIf(true)
+	case catalog.Enum:
+		t = EnumOf(c.Type.Enum)
 	case catalog.Text:
 		t = Text
 		t.Length, t.Padded = c.Modifier.Length, c.Modifier.Padded
@@ -32,20 +36,14 @@ func OfColumn(c *catalog.Column) Type {
 		t = Vector
 		t.Length = uint32(c.Type.Dimension)
 	default:
-		t = plainColumns[c.Type.Kind]
+		t = Type{ID: byColumn[c.Type.Kind]}
 	}
 	return t
 }
 
-var plainColumns = map[catalog.TypeKind]Type{
-	catalog.Boolean: Bool, catalog.SmallInt: Int2, catalog.Int: Int4, catalog.BigInt: Int8, catalog.Float: Float4,
-	catalog.Double: Float8, catalog.Bytes: Bytea, catalog.Date: Date, catalog.Time: Time, catalog.UUID: UUID,
-	catalog.File: File,
-}
-
 // valueType is the column type whose text form and range are those of t.
 func (t Type) valueType() catalog.Type {
-	out := catalog.Type{Kind: t.Definition().Column}
+	out := catalog.Type{Kind: t.Definition().Column, Enum: t.Enum}
 	switch out.Kind {
 	case catalog.Decimal:
 		out.Precision, out.Scale = t.Precision, t.Scale
@@ -65,6 +63,12 @@ func (t Type) valueType() catalog.Type {
 func (t Type) ResultColumn(name string) catalog.Column {
 	c, def := catalog.Column{Name: name, Type: t.valueType()}, t.Definition()
 	switch {
+	case t.isNative():
+		c = t.Elem.ResultColumn(name)
+		if t.Elem.Is(JSONB) {
+			c.Type = catalog.JSONB
+		}
+		c.Type, c.PostgresOID = catalog.ArrayOf(c.Type), 0
 	case t.Long:
 		c.Type.Kind = catalog.BigInt
 	case t.Wide:
@@ -83,6 +87,9 @@ func (t Type) ResultColumn(name string) catalog.Column {
 
 // Converted reports whether ResultValue changes values of type t.
 func (t Type) Converted() bool {
+	if t.isNative() {
+		return t.Elem.Converted()
+	}
 	def := t.Definition()
 	return def.Kind != datum.KindOf(t.valueType()) || def.Kind == datum.KindDecimal || t.Padded
 }
@@ -92,6 +99,8 @@ func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
 	switch {
 	case d.IsNull():
 		return d, nil
+	case t.isNative():
+		return datum.MapList(d, t.Elem.ResultValue)
 	case t.IsArray():
 		return datum.Text(string(t.AppendResultJSON(nil, d))), nil
 	case d.Kind() == datum.KindList:

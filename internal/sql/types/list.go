@@ -8,7 +8,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 )
 
-// Arrays and records hold their values as datum.KindList. Results carry both as JSON.
+// Arrays and records hold their values as datum.KindList. Results carry both as JSON, except arrays
+// that are Native.
 
 const (
 	arrayID  ID = "array"
@@ -34,6 +35,21 @@ func init() {
 
 // ArrayOf is the type of arrays of elem.
 func ArrayOf(elem Type) Type { return Type{ID: arrayID, Elem: &elem} }
+
+// NativeIf sets Modifier.Native of an array if native is true.
+func (t Type) NativeIf(native bool) Type {
+	t.Native = t.Native || native && t.IsArray()
+	return t
+}
+
+// isNative reports whether results carry t as an array, which needs elements that a column can hold.
+func (t Type) isNative() bool {
+	if !t.IsArray() || !t.Native && !t.Elem.IsEnum() {
+		return false
+	}
+	def := t.Elem.Definition()
+	return def.Kind != datum.KindList && def.Column != 0 && t.Elem.CatalogOID == 0 && catalog.ArrayOf(t.Elem.valueType()).Check() == nil
+}
 
 // RecordOf is the type of records with these fields.
 func RecordOf(fields ...Field) Type { return Type{ID: recordID, Fields: fields} }

@@ -22,7 +22,9 @@ type Type struct {
 	// Elem is the element type of an array. An array of several dimensions is an array of arrays.
 	Elem *Type `json:"elem,omitempty"`
 	// Fields are those of a record.
-	Fields   []Field `json:"fields,omitempty"`
+	Fields []Field `json:"fields,omitempty"`
+	// Enum is the definition of an enum. It travels with the plan, because storage nodes convert labels too.
+	Enum     catalog.EnumType `json:"enum,omitzero"`
 	Modifier `json:"modifier,omitzero"`
 }
 
@@ -54,6 +56,9 @@ type Modifier struct {
 	CatalogOID uint32 `json:"catalog_oid,omitempty"`
 	// DateTime marks a timestamptz that was declared as DATETIME, which has its own name and Arrow type.
 	DateTime bool `json:"datetime,omitempty"`
+	// Native marks an array that is a column or is computed from one. Results carry it as an array. They carry other
+	// arrays as JSON text, as released versions do.
+	Native bool `json:"native,omitempty"`
 }
 
 // Category groups the types between which implicit conversion is considered, as pg_type.typcategory does.
@@ -64,6 +69,7 @@ const (
 	CategoryArray    Category = 'A'
 	CategoryBoolean  Category = 'B'
 	CategoryDateTime Category = 'D'
+	CategoryEnum     Category = 'E'
 	CategoryNumeric  Category = 'N'
 	CategoryPseudo   Category = 'P'
 	CategoryString   Category = 'S'
@@ -110,6 +116,8 @@ type Definition struct {
 var (
 	definitions = map[ID]*Definition{}
 	spellings   = map[string]*Definition{}
+	// byColumn has the type of each kind of column, as far as the kind decides it.
+	byColumn = map[catalog.TypeKind]ID{}
 )
 
 // define registers a type while the package is initialized.
@@ -118,7 +126,16 @@ func define(d Definition) Type {
 	for _, name := range d.Spellings {
 		spellings[name] = &d
 	}
+	byColumn[d.Column] = d.ID
 	return Type{ID: d.ID}
+}
+
+// Derive declares the type of expressions for a column type that is derived from a physical one, as catalog.KindInfo
+// and datum.Conversions describe it. Call it while packages are initialized.
+func Derive(kind catalog.TypeKind, category Category) Type {
+	info := kind.Info()
+	return define(Definition{ID: ID(info.Spellings[0]), Name: info.Spellings[0], Spellings: info.Spellings, OID: info.OID,
+		Category: category, Kind: datum.KindOf(catalog.Type{Kind: kind}), Column: kind})
 }
 
 // Named finds a type by a name in lower case and its parameters. ok is false when there is no such type.
@@ -151,12 +168,12 @@ func (t Type) Known() bool {
 
 // Is reports whether two types are the same, apart from modifiers and the fields of records.
 func (t Type) Is(other Type) bool {
-	return t.ID == other.ID && (t.Elem == nil || other.Elem == nil || t.Elem.Is(*other.Elem))
+	return t.ID == other.ID && t.Enum.ID() == other.Enum.ID() && (t.Elem == nil || other.Elem == nil || t.Elem.Is(*other.Elem))
 }
 
 // Equal reports whether two types are the same in all details.
 func (t Type) Equal(other Type) bool {
-	return t.ID == other.ID && t.Modifier == other.Modifier && (t.Elem == nil) == (other.Elem == nil) &&
+	return t.ID == other.ID && t.Enum == other.Enum && t.Modifier == other.Modifier && (t.Elem == nil) == (other.Elem == nil) &&
 		(t.Elem == nil || t.Elem.Equal(*other.Elem)) &&
 		slices.EqualFunc(t.Fields, other.Fields, func(a, b Field) bool { return a.Name == b.Name && a.Type.Equal(b.Type) })
 }
@@ -168,6 +185,9 @@ func (t Type) Category() Category { return t.Definition().Category }
 func (t Type) String() string {
 	if t.Elem != nil {
 		return t.Elem.String() + "[]"
+	}
+	if t.IsEnum() {
+		return t.Enum.Name()
 	}
 	return t.Definition().Name
 }
@@ -238,7 +258,7 @@ func (t Type) Fit(d datum.Datum) (datum.Datum, error) {
 func (t Type) Merge(other Type) Type {
 	switch merge := t.Definition().Merge; {
 	case t.Elem != nil && other.Elem != nil:
-		return ArrayOf(t.Elem.Merge(*other.Elem))
+		return ArrayOf(t.Elem.Merge(*other.Elem)).NativeIf(t.Native || other.Native)
 	case len(t.Fields) > 0 && len(t.Fields) == len(other.Fields):
 		t.Fields = slices.Clone(t.Fields)
 		for i := range t.Fields {

@@ -105,6 +105,9 @@ const (
 	TypeKind_TYPE_KIND_UUID      TypeKind = 15
 	TypeKind_TYPE_KIND_EMBEDDING TypeKind = 16
 	TypeKind_TYPE_KIND_FILE      TypeKind = 17
+	// Format 9, as the next. Further scalar types are declared in internal/catalog/kinds.go and need no name here.
+	TypeKind_TYPE_KIND_ARRAY TypeKind = 18
+	TypeKind_TYPE_KIND_ENUM  TypeKind = 19
 )
 
 // Enum value maps for TypeKind.
@@ -128,6 +131,8 @@ var (
 		15: "TYPE_KIND_UUID",
 		16: "TYPE_KIND_EMBEDDING",
 		17: "TYPE_KIND_FILE",
+		18: "TYPE_KIND_ARRAY",
+		19: "TYPE_KIND_ENUM",
 	}
 	TypeKind_value = map[string]int32{
 		"TYPE_KIND_UNSPECIFIED": 0,
@@ -148,6 +153,8 @@ var (
 		"TYPE_KIND_UUID":        15,
 		"TYPE_KIND_EMBEDDING":   16,
 		"TYPE_KIND_FILE":        17,
+		"TYPE_KIND_ARRAY":       18,
+		"TYPE_KIND_ENUM":        19,
 	}
 )
 
@@ -190,6 +197,10 @@ const (
 	DefaultKind_DEFAULT_KIND_CURRENT_USER DefaultKind = 6
 	// gen_random_uuid(). Nodes that read format 8.
 	DefaultKind_DEFAULT_KIND_UUID_V4 DefaultKind = 7
+	// Default.expression, whose value is the same for all rows of a statement. Nodes that read format 9.
+	DefaultKind_DEFAULT_KIND_EXPRESSION DefaultKind = 8
+	// Default.expression, which gives each row another value. Nodes that read format 9.
+	DefaultKind_DEFAULT_KIND_VOLATILE DefaultKind = 9
 )
 
 // Enum value maps for DefaultKind.
@@ -203,6 +214,8 @@ var (
 		5: "DEFAULT_KIND_ULID",
 		6: "DEFAULT_KIND_CURRENT_USER",
 		7: "DEFAULT_KIND_UUID_V4",
+		8: "DEFAULT_KIND_EXPRESSION",
+		9: "DEFAULT_KIND_VOLATILE",
 	}
 	DefaultKind_value = map[string]int32{
 		"DEFAULT_KIND_UNSPECIFIED":  0,
@@ -213,6 +226,8 @@ var (
 		"DEFAULT_KIND_ULID":         5,
 		"DEFAULT_KIND_CURRENT_USER": 6,
 		"DEFAULT_KIND_UUID_V4":      7,
+		"DEFAULT_KIND_EXPRESSION":   8,
+		"DEFAULT_KIND_VOLATILE":     9,
 	}
 )
 
@@ -911,7 +926,11 @@ type Type struct {
 	// CHAR(n): values are stored without the spaces at their end.
 	Padded bool `protobuf:"varint,7,opt,name=padded,proto3" json:"padded,omitempty"`
 	// TIMESTAMP(p) and the like: the digits of seconds after the point; absent: all six.
-	Fraction      *uint32 `protobuf:"varint,8,opt,name=fraction,proto3,oneof" json:"fraction,omitempty"`
+	Fraction *uint32 `protobuf:"varint,8,opt,name=fraction,proto3,oneof" json:"fraction,omitempty"`
+	// The kind of the elements of an ARRAY. All other fields describe the elements then.
+	Element TypeKind `protobuf:"varint,9,opt,name=element,proto3,enum=catalog.v1.TypeKind" json:"element,omitempty"`
+	// The current definition of an ENUM, without its owner. ALTER TYPE makes a new version of each table that has it.
+	EnumType      *EnumType `protobuf:"bytes,10,opt,name=enum_type,json=enumType,proto3" json:"enum_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1002,18 +1021,185 @@ func (x *Type) GetFraction() uint32 {
 	return 0
 }
 
+func (x *Type) GetElement() TypeKind {
+	if x != nil {
+		return x.Element
+	}
+	return TypeKind_TYPE_KIND_UNSPECIFIED
+}
+
+func (x *Type) GetEnumType() *EnumType {
+	if x != nil {
+		return x.EnumType
+	}
+	return nil
+}
+
+// EnumType is the result of CREATE TYPE … AS ENUM.
+type EnumType struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// From the numbers of tables: none is ever given again.
+	Id        uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Unique among the types of the namespace.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// See Column.written_name.
+	WrittenName      string `protobuf:"bytes,4,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
+	WrittenNamespace string `protobuf:"bytes,5,opt,name=written_namespace,json=writtenNamespace,proto3" json:"written_namespace,omitempty"`
+	// In the order of their ranks.
+	Labels        []*EnumLabel `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty"`
+	Owner         string       `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnumType) Reset() {
+	*x = EnumType{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnumType) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnumType) ProtoMessage() {}
+
+func (x *EnumType) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnumType.ProtoReflect.Descriptor instead.
+func (*EnumType) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *EnumType) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *EnumType) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *EnumType) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *EnumType) GetWrittenName() string {
+	if x != nil {
+		return x.WrittenName
+	}
+	return ""
+}
+
+func (x *EnumType) GetWrittenNamespace() string {
+	if x != nil {
+		return x.WrittenNamespace
+	}
+	return ""
+}
+
+func (x *EnumType) GetLabels() []*EnumLabel {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *EnumType) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+type EnumLabel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Label string                 `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
+	// The stored form of the value. It never changes, and ranks compare bytewise.
+	Rank          []byte `protobuf:"bytes,2,opt,name=rank,proto3" json:"rank,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnumLabel) Reset() {
+	*x = EnumLabel{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnumLabel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnumLabel) ProtoMessage() {}
+
+func (x *EnumLabel) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnumLabel.ProtoReflect.Descriptor instead.
+func (*EnumLabel) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EnumLabel) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *EnumLabel) GetRank() []byte {
+	if x != nil {
+		return x.Rank
+	}
+	return nil
+}
+
 type Default struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  DefaultKind            `protobuf:"varint,1,opt,name=kind,proto3,enum=catalog.v1.DefaultKind" json:"kind,omitempty"`
 	// For DEFAULT_KIND_LITERAL: a datum of the column's type, encoded by internal/datum.
-	Literal       []byte `protobuf:"bytes,2,opt,name=literal,proto3" json:"literal,omitempty"`
+	Literal []byte `protobuf:"bytes,2,opt,name=literal,proto3" json:"literal,omitempty"`
+	// For the two kinds of expressions: as storage evaluates it, and as SQL.
+	Expression    *v1.Expr `protobuf:"bytes,3,opt,name=expression,proto3" json:"expression,omitempty"`
+	Text          string   `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Default) Reset() {
 	*x = Default{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[2]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1025,7 +1211,7 @@ func (x *Default) String() string {
 func (*Default) ProtoMessage() {}
 
 func (x *Default) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[2]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1038,7 +1224,7 @@ func (x *Default) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Default.ProtoReflect.Descriptor instead.
 func (*Default) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{2}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Default) GetKind() DefaultKind {
@@ -1053,6 +1239,20 @@ func (x *Default) GetLiteral() []byte {
 		return x.Literal
 	}
 	return nil
+}
+
+func (x *Default) GetExpression() *v1.Expr {
+	if x != nil {
+		return x.Expression
+	}
+	return nil
+}
+
+func (x *Default) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
 }
 
 type Column struct {
@@ -1083,15 +1283,17 @@ type Column struct {
 	WrittenName string `protobuf:"bytes,13,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
 	// The job that gives existing rows their values, if the column was added with a default that generates ids; empty once it has ended. backfill is the kind
 	// of that default, which may have been changed since. Nodes that read format 9.
-	BackfillJob   string      `protobuf:"bytes,40,opt,name=backfill_job,json=backfillJob,proto3" json:"backfill_job,omitempty"`
-	Backfill      DefaultKind `protobuf:"varint,41,opt,name=backfill,proto3,enum=catalog.v1.DefaultKind" json:"backfill,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	BackfillJob string      `protobuf:"bytes,40,opt,name=backfill_job,json=backfillJob,proto3" json:"backfill_job,omitempty"`
+	Backfill    DefaultKind `protobuf:"varint,41,opt,name=backfill,proto3,enum=catalog.v1.DefaultKind" json:"backfill,omitempty"`
+	// The expression of a backfill of the kind DEFAULT_KIND_VOLATILE.
+	BackfillExpression *v1.Expr `protobuf:"bytes,42,opt,name=backfill_expression,json=backfillExpression,proto3" json:"backfill_expression,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[3]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1103,7 +1305,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[3]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1116,7 +1318,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{3}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Column) GetId() uint32 {
@@ -1224,6 +1426,13 @@ func (x *Column) GetBackfill() DefaultKind {
 	return DefaultKind_DEFAULT_KIND_UNSPECIFIED
 }
 
+func (x *Column) GetBackfillExpression() *v1.Expr {
+	if x != nil {
+		return x.BackfillExpression
+	}
+	return nil
+}
+
 type Table struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Id        uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1259,7 +1468,7 @@ type Table struct {
 
 func (x *Table) Reset() {
 	*x = Table{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[4]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1480,7 @@ func (x *Table) String() string {
 func (*Table) ProtoMessage() {}
 
 func (x *Table) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[4]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1493,7 @@ func (x *Table) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Table.ProtoReflect.Descriptor instead.
 func (*Table) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{4}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Table) GetId() uint32 {
@@ -1449,7 +1658,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[5]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1670,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[5]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1683,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{5}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Check) GetName() string {
@@ -1553,7 +1762,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[6]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1774,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[6]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1787,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{6}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Policy) GetName() string {
@@ -1678,7 +1887,7 @@ type Index struct {
 
 func (x *Index) Reset() {
 	*x = Index{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[7]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1899,7 @@ func (x *Index) String() string {
 func (*Index) ProtoMessage() {}
 
 func (x *Index) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[7]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1912,7 @@ func (x *Index) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Index.ProtoReflect.Descriptor instead.
 func (*Index) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{7}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Index) GetId() uint32 {
@@ -1760,7 +1969,7 @@ type IndexColumn struct {
 
 func (x *IndexColumn) Reset() {
 	*x = IndexColumn{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[8]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1981,7 @@ func (x *IndexColumn) String() string {
 func (*IndexColumn) ProtoMessage() {}
 
 func (x *IndexColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[8]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1994,7 @@ func (x *IndexColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexColumn.ProtoReflect.Descriptor instead.
 func (*IndexColumn) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{8}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *IndexColumn) GetColumnId() uint32 {
@@ -1834,7 +2043,7 @@ type TableOptions struct {
 
 func (x *TableOptions) Reset() {
 	*x = TableOptions{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[9]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +2055,7 @@ func (x *TableOptions) String() string {
 func (*TableOptions) ProtoMessage() {}
 
 func (x *TableOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[9]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +2068,7 @@ func (x *TableOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableOptions.ProtoReflect.Descriptor instead.
 func (*TableOptions) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{9}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TableOptions) GetStorageId() string {
@@ -1976,7 +2185,7 @@ type Topic struct {
 
 func (x *Topic) Reset() {
 	*x = Topic{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[10]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2197,7 @@ func (x *Topic) String() string {
 func (*Topic) ProtoMessage() {}
 
 func (x *Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[10]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2210,7 @@ func (x *Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Topic.ProtoReflect.Descriptor instead.
 func (*Topic) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{10}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Topic) GetId() uint32 {
@@ -2106,7 +2315,7 @@ type TopicGrants struct {
 
 func (x *TopicGrants) Reset() {
 	*x = TopicGrants{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[11]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2327,7 @@ func (x *TopicGrants) String() string {
 func (*TopicGrants) ProtoMessage() {}
 
 func (x *TopicGrants) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[11]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2340,7 @@ func (x *TopicGrants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicGrants.ProtoReflect.Descriptor instead.
 func (*TopicGrants) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{11}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TopicGrants) GetGrantees() []string {
@@ -2151,7 +2360,7 @@ type TopicPause struct {
 
 func (x *TopicPause) Reset() {
 	*x = TopicPause{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[12]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2372,7 @@ func (x *TopicPause) String() string {
 func (*TopicPause) ProtoMessage() {}
 
 func (x *TopicPause) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[12]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2385,7 @@ func (x *TopicPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPause.ProtoReflect.Descriptor instead.
 func (*TopicPause) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{12}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TopicPause) GetFromUs() int64 {
@@ -2207,7 +2416,7 @@ type TopicSource struct {
 
 func (x *TopicSource) Reset() {
 	*x = TopicSource{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[13]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2219,7 +2428,7 @@ func (x *TopicSource) String() string {
 func (*TopicSource) ProtoMessage() {}
 
 func (x *TopicSource) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[13]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2232,7 +2441,7 @@ func (x *TopicSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicSource.ProtoReflect.Descriptor instead.
 func (*TopicSource) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{13}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TopicSource) GetTableId() uint32 {
@@ -2286,17 +2495,19 @@ type View struct {
 	// A SELECT, as SQL. Its tables have their namespaces before them, and its stars are written out.
 	Query string `protobuf:"bytes,7,opt,name=query,proto3" json:"query,omitempty"`
 	// The tables and views that it reads.
-	Sources       []*ViewSource `protobuf:"bytes,8,rep,name=sources,proto3" json:"sources,omitempty"`
-	CreatedBy     string        `protobuf:"bytes,9,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	CreatedAtUs   int64         `protobuf:"varint,10,opt,name=created_at_us,json=createdAtUs,proto3" json:"created_at_us,omitempty"`
-	UpdatedAtUs   int64         `protobuf:"varint,11,opt,name=updated_at_us,json=updatedAtUs,proto3" json:"updated_at_us,omitempty"`
+	Sources     []*ViewSource `protobuf:"bytes,8,rep,name=sources,proto3" json:"sources,omitempty"`
+	CreatedBy   string        `protobuf:"bytes,9,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	CreatedAtUs int64         `protobuf:"varint,10,opt,name=created_at_us,json=createdAtUs,proto3" json:"created_at_us,omitempty"`
+	UpdatedAtUs int64         `protobuf:"varint,11,opt,name=updated_at_us,json=updatedAtUs,proto3" json:"updated_at_us,omitempty"`
+	// The enum types that the query uses. Format 9.
+	Types         []*ViewType `protobuf:"bytes,12,rep,name=types,proto3" json:"types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *View) Reset() {
 	*x = View{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[14]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2519,7 @@ func (x *View) String() string {
 func (*View) ProtoMessage() {}
 
 func (x *View) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[14]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2532,7 @@ func (x *View) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use View.ProtoReflect.Descriptor instead.
 func (*View) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{14}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *View) GetId() uint32 {
@@ -2401,6 +2612,84 @@ func (x *View) GetUpdatedAtUs() int64 {
 	return 0
 }
 
+func (x *View) GetTypes() []*ViewType {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
+// ViewType is an enum type that the query of a view uses.
+type ViewType struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// As the text of the query has them in casts, if it has.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The labels that the text has as literals.
+	Labels        []string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ViewType) Reset() {
+	*x = ViewType{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ViewType) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ViewType) ProtoMessage() {}
+
+func (x *ViewType) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ViewType.ProtoReflect.Descriptor instead.
+func (*ViewType) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ViewType) GetId() uint32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ViewType) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ViewType) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ViewType) GetLabels() []string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
 // ViewSource is a table, or another view, that the query of a view reads.
 type ViewSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2416,7 +2705,7 @@ type ViewSource struct {
 
 func (x *ViewSource) Reset() {
 	*x = ViewSource{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[15]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2428,7 +2717,7 @@ func (x *ViewSource) String() string {
 func (*ViewSource) ProtoMessage() {}
 
 func (x *ViewSource) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[15]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2441,7 +2730,7 @@ func (x *ViewSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViewSource.ProtoReflect.Descriptor instead.
 func (*ViewSource) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{15}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ViewSource) GetId() uint32 {
@@ -2487,7 +2776,7 @@ type Namespace struct {
 
 func (x *Namespace) Reset() {
 	*x = Namespace{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[16]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2499,7 +2788,7 @@ func (x *Namespace) String() string {
 func (*Namespace) ProtoMessage() {}
 
 func (x *Namespace) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[16]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2512,7 +2801,7 @@ func (x *Namespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Namespace.ProtoReflect.Descriptor instead.
 func (*Namespace) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{16}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Namespace) GetName() string {
@@ -2594,7 +2883,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[17]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2895,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[17]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2908,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{17}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *User) GetUserId() string {
@@ -2795,7 +3084,7 @@ type LoginSession struct {
 
 func (x *LoginSession) Reset() {
 	*x = LoginSession{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[18]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +3096,7 @@ func (x *LoginSession) String() string {
 func (*LoginSession) ProtoMessage() {}
 
 func (x *LoginSession) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[18]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +3109,7 @@ func (x *LoginSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSession.ProtoReflect.Descriptor instead.
 func (*LoginSession) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{18}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LoginSession) GetSessionId() string {
@@ -2869,7 +3158,7 @@ type RefreshToken struct {
 
 func (x *RefreshToken) Reset() {
 	*x = RefreshToken{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[19]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +3170,7 @@ func (x *RefreshToken) String() string {
 func (*RefreshToken) ProtoMessage() {}
 
 func (x *RefreshToken) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[19]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +3183,7 @@ func (x *RefreshToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefreshToken.ProtoReflect.Descriptor instead.
 func (*RefreshToken) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{19}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RefreshToken) GetNumber() uint32 {
@@ -2929,7 +3218,7 @@ type ApiKey struct {
 
 func (x *ApiKey) Reset() {
 	*x = ApiKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[20]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3230,7 @@ func (x *ApiKey) String() string {
 func (*ApiKey) ProtoMessage() {}
 
 func (x *ApiKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[20]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3243,7 @@ func (x *ApiKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiKey.ProtoReflect.Descriptor instead.
 func (*ApiKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{20}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ApiKey) GetName() string {
@@ -3029,7 +3318,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[21]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3330,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[21]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3343,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{21}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Job) GetJobId() string {
@@ -3212,7 +3501,7 @@ type JobProgress struct {
 
 func (x *JobProgress) Reset() {
 	*x = JobProgress{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[22]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3224,7 +3513,7 @@ func (x *JobProgress) String() string {
 func (*JobProgress) ProtoMessage() {}
 
 func (x *JobProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[22]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3237,7 +3526,7 @@ func (x *JobProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobProgress.ProtoReflect.Descriptor instead.
 func (*JobProgress) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{22}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *JobProgress) GetUnitsDone() uint32 {
@@ -3315,7 +3604,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[23]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3616,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[23]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3629,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{23}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ApplyRequest) GetCommand() *Command {
@@ -3415,6 +3704,9 @@ type Command struct {
 	//	*Command_CreateView
 	//	*Command_AlterView
 	//	*Command_DropView
+	//	*Command_CreateType
+	//	*Command_AlterType
+	//	*Command_DropType
 	Command isCommand_Command `protobuf_oneof:"command"`
 	// 16 random bytes, the same in every attempt: a command that was done is answered as it was then.
 	RequestId []byte `protobuf:"bytes,14,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -3426,7 +3718,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[24]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3438,7 +3730,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[24]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3451,7 +3743,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{24}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Command) GetTimeUs() int64 {
@@ -3936,6 +4228,33 @@ func (x *Command) GetDropView() *DropView {
 	return nil
 }
 
+func (x *Command) GetCreateType() *CreateType {
+	if x != nil {
+		if x, ok := x.Command.(*Command_CreateType); ok {
+			return x.CreateType
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAlterType() *AlterType {
+	if x != nil {
+		if x, ok := x.Command.(*Command_AlterType); ok {
+			return x.AlterType
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDropType() *DropType {
+	if x != nil {
+		if x, ok := x.Command.(*Command_DropType); ok {
+			return x.DropType
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetRequestId() []byte {
 	if x != nil {
 		return x.RequestId
@@ -4162,6 +4481,18 @@ type Command_DropView struct {
 	DropView *DropView `protobuf:"bytes,92,opt,name=drop_view,json=dropView,proto3,oneof"`
 }
 
+type Command_CreateType struct {
+	CreateType *CreateType `protobuf:"bytes,100,opt,name=create_type,json=createType,proto3,oneof"`
+}
+
+type Command_AlterType struct {
+	AlterType *AlterType `protobuf:"bytes,101,opt,name=alter_type,json=alterType,proto3,oneof"`
+}
+
+type Command_DropType struct {
+	DropType *DropType `protobuf:"bytes,102,opt,name=drop_type,json=dropType,proto3,oneof"`
+}
+
 func (*Command_CreateNamespace) isCommand_Command() {}
 
 func (*Command_DropNamespace) isCommand_Command() {}
@@ -4266,6 +4597,296 @@ func (*Command_AlterView) isCommand_Command() {}
 
 func (*Command_DropView) isCommand_Command() {}
 
+func (*Command_CreateType) isCommand_Command() {}
+
+func (*Command_AlterType) isCommand_Command() {}
+
+func (*Command_DropType) isCommand_Command() {}
+
+type CreateType struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without id: the catalog assigns it.
+	Type          *EnumType `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CreateType) Reset() {
+	*x = CreateType{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CreateType) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CreateType) ProtoMessage() {}
+
+func (x *CreateType) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CreateType.ProtoReflect.Descriptor instead.
+func (*CreateType) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *CreateType) GetType() *EnumType {
+	if x != nil {
+		return x.Type
+	}
+	return nil
+}
+
+type AlterType struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Types that are valid to be assigned to Change:
+	//
+	//	*AlterType_AddLabel
+	//	*AlterType_RenameLabel
+	//	*AlterType_RenameTo
+	Change isAlterType_Change `protobuf_oneof:"change"`
+	// Makes add_label do nothing if the label exists.
+	IfNotExists   bool `protobuf:"varint,6,opt,name=if_not_exists,json=ifNotExists,proto3" json:"if_not_exists,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlterType) Reset() {
+	*x = AlterType{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlterType) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlterType) ProtoMessage() {}
+
+func (x *AlterType) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlterType.ProtoReflect.Descriptor instead.
+func (*AlterType) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *AlterType) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AlterType) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AlterType) GetChange() isAlterType_Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+func (x *AlterType) GetAddLabel() *EnumLabel {
+	if x != nil {
+		if x, ok := x.Change.(*AlterType_AddLabel); ok {
+			return x.AddLabel
+		}
+	}
+	return nil
+}
+
+func (x *AlterType) GetRenameLabel() *RenameLabel {
+	if x != nil {
+		if x, ok := x.Change.(*AlterType_RenameLabel); ok {
+			return x.RenameLabel
+		}
+	}
+	return nil
+}
+
+func (x *AlterType) GetRenameTo() string {
+	if x != nil {
+		if x, ok := x.Change.(*AlterType_RenameTo); ok {
+			return x.RenameTo
+		}
+	}
+	return ""
+}
+
+func (x *AlterType) GetIfNotExists() bool {
+	if x != nil {
+		return x.IfNotExists
+	}
+	return false
+}
+
+type isAlterType_Change interface {
+	isAlterType_Change()
+}
+
+type AlterType_AddLabel struct {
+	// SchemaChanged if another label has the rank by now.
+	AddLabel *EnumLabel `protobuf:"bytes,3,opt,name=add_label,json=addLabel,proto3,oneof"`
+}
+
+type AlterType_RenameLabel struct {
+	RenameLabel *RenameLabel `protobuf:"bytes,4,opt,name=rename_label,json=renameLabel,proto3,oneof"`
+}
+
+type AlterType_RenameTo struct {
+	// The new name as it was written.
+	RenameTo string `protobuf:"bytes,5,opt,name=rename_to,json=renameTo,proto3,oneof"`
+}
+
+func (*AlterType_AddLabel) isAlterType_Change() {}
+
+func (*AlterType_RenameLabel) isAlterType_Change() {}
+
+func (*AlterType_RenameTo) isAlterType_Change() {}
+
+type RenameLabel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenameLabel) Reset() {
+	*x = RenameLabel{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenameLabel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenameLabel) ProtoMessage() {}
+
+func (x *RenameLabel) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenameLabel.ProtoReflect.Descriptor instead.
+func (*RenameLabel) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *RenameLabel) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *RenameLabel) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+type DropType struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only their namespaces and names count.
+	Types    []*EnumType `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
+	IfExists bool        `protobuf:"varint,2,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
+	// Also drops the columns and views that use the types.
+	Cascade       bool `protobuf:"varint,3,opt,name=cascade,proto3" json:"cascade,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropType) Reset() {
+	*x = DropType{}
+	mi := &file_catalog_v1_catalog_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropType) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropType) ProtoMessage() {}
+
+func (x *DropType) ProtoReflect() protoreflect.Message {
+	mi := &file_catalog_v1_catalog_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropType.ProtoReflect.Descriptor instead.
+func (*DropType) Descriptor() ([]byte, []int) {
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *DropType) GetTypes() []*EnumType {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
+func (x *DropType) GetIfExists() bool {
+	if x != nil {
+		return x.IfExists
+	}
+	return false
+}
+
+func (x *DropType) GetCascade() bool {
+	if x != nil {
+		return x.Cascade
+	}
+	return false
+}
+
 type CreateTopic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Without id and times: the catalog assigns them.
@@ -4277,7 +4898,7 @@ type CreateTopic struct {
 
 func (x *CreateTopic) Reset() {
 	*x = CreateTopic{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[25]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4910,7 @@ func (x *CreateTopic) String() string {
 func (*CreateTopic) ProtoMessage() {}
 
 func (x *CreateTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[25]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4923,7 @@ func (x *CreateTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopic.ProtoReflect.Descriptor instead.
 func (*CreateTopic) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{25}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateTopic) GetTopic() *Topic {
@@ -4339,7 +4960,7 @@ type AlterTopic struct {
 
 func (x *AlterTopic) Reset() {
 	*x = AlterTopic{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[26]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4351,7 +4972,7 @@ func (x *AlterTopic) String() string {
 func (*AlterTopic) ProtoMessage() {}
 
 func (x *AlterTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[26]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4364,7 +4985,7 @@ func (x *AlterTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTopic.ProtoReflect.Descriptor instead.
 func (*AlterTopic) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{26}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AlterTopic) GetNamespace() string {
@@ -4487,7 +5108,7 @@ type TopicRetention struct {
 
 func (x *TopicRetention) Reset() {
 	*x = TopicRetention{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[27]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +5120,7 @@ func (x *TopicRetention) String() string {
 func (*TopicRetention) ProtoMessage() {}
 
 func (x *TopicRetention) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[27]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +5133,7 @@ func (x *TopicRetention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRetention.ProtoReflect.Descriptor instead.
 func (*TopicRetention) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{27}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TopicRetention) GetSeconds() uint64 {
@@ -4542,7 +5163,7 @@ type CreateView struct {
 
 func (x *CreateView) Reset() {
 	*x = CreateView{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[28]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +5175,7 @@ func (x *CreateView) String() string {
 func (*CreateView) ProtoMessage() {}
 
 func (x *CreateView) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[28]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +5188,7 @@ func (x *CreateView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateView.ProtoReflect.Descriptor instead.
 func (*CreateView) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{28}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CreateView) GetView() *View {
@@ -4607,7 +5228,7 @@ type AlterView struct {
 
 func (x *AlterView) Reset() {
 	*x = AlterView{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[29]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +5240,7 @@ func (x *AlterView) String() string {
 func (*AlterView) ProtoMessage() {}
 
 func (x *AlterView) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[29]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +5253,7 @@ func (x *AlterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterView.ProtoReflect.Descriptor instead.
 func (*AlterView) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{29}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AlterView) GetNamespace() string {
@@ -4685,7 +5306,7 @@ type DropView struct {
 
 func (x *DropView) Reset() {
 	*x = DropView{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[30]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4697,7 +5318,7 @@ func (x *DropView) String() string {
 func (*DropView) ProtoMessage() {}
 
 func (x *DropView) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[30]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4710,7 +5331,7 @@ func (x *DropView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropView.ProtoReflect.Descriptor instead.
 func (*DropView) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{30}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DropView) GetNamespace() string {
@@ -4759,7 +5380,7 @@ type DropTopic struct {
 
 func (x *DropTopic) Reset() {
 	*x = DropTopic{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[31]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +5392,7 @@ func (x *DropTopic) String() string {
 func (*DropTopic) ProtoMessage() {}
 
 func (x *DropTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[31]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +5405,7 @@ func (x *DropTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropTopic.ProtoReflect.Descriptor instead.
 func (*DropTopic) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{31}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DropTopic) GetNamespace() string {
@@ -4817,7 +5438,7 @@ type WriteAudit struct {
 
 func (x *WriteAudit) Reset() {
 	*x = WriteAudit{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[32]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4829,7 +5450,7 @@ func (x *WriteAudit) String() string {
 func (*WriteAudit) ProtoMessage() {}
 
 func (x *WriteAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[32]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4842,7 +5463,7 @@ func (x *WriteAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteAudit.ProtoReflect.Descriptor instead.
 func (*WriteAudit) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{32}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 // Audit is records for the audit log.
@@ -4859,7 +5480,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[33]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +5492,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[33]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +5505,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{33}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Audit) GetRecords() []*AuditRecord {
@@ -4920,7 +5541,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[34]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5553,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[34]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5566,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{34}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AuditRecord) GetLog() AuditLog {
@@ -4988,7 +5609,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[35]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5000,7 +5621,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[35]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5013,7 +5634,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{35}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AuditEntry) GetTimeUs() int64 {
@@ -5070,7 +5691,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[36]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5082,7 +5703,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[36]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5095,7 +5716,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{36}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListAuditRequest) GetLog() AuditLog {
@@ -5129,7 +5750,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[37]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5141,7 +5762,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[37]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5154,7 +5775,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{37}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListAuditResponse) GetEntries() []*AuditEntry {
@@ -5185,7 +5806,7 @@ type Define struct {
 
 func (x *Define) Reset() {
 	*x = Define{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[38]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5197,7 +5818,7 @@ func (x *Define) String() string {
 func (*Define) ProtoMessage() {}
 
 func (x *Define) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[38]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5210,7 +5831,7 @@ func (x *Define) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Define.ProtoReflect.Descriptor instead.
 func (*Define) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{38}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Define) GetCommands() []*Command {
@@ -5238,7 +5859,7 @@ type PreviewRequest struct {
 
 func (x *PreviewRequest) Reset() {
 	*x = PreviewRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[39]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5871,7 @@ func (x *PreviewRequest) String() string {
 func (*PreviewRequest) ProtoMessage() {}
 
 func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[39]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5884,7 @@ func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{39}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PreviewRequest) GetDefine() *Define {
@@ -5296,7 +5917,7 @@ type PreviewResponse struct {
 
 func (x *PreviewResponse) Reset() {
 	*x = PreviewResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[40]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5308,7 +5929,7 @@ func (x *PreviewResponse) String() string {
 func (*PreviewResponse) ProtoMessage() {}
 
 func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[40]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5321,7 +5942,7 @@ func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
 func (*PreviewResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{40}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PreviewResponse) GetEvents() []*WatchResponse {
@@ -5362,7 +5983,7 @@ type DestroyUserKey struct {
 
 func (x *DestroyUserKey) Reset() {
 	*x = DestroyUserKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[41]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5995,7 @@ func (x *DestroyUserKey) String() string {
 func (*DestroyUserKey) ProtoMessage() {}
 
 func (x *DestroyUserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[41]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +6008,7 @@ func (x *DestroyUserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyUserKey.ProtoReflect.Descriptor instead.
 func (*DestroyUserKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{41}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DestroyUserKey) GetUserId() string {
@@ -5410,7 +6031,7 @@ type SetClusterKey struct {
 
 func (x *SetClusterKey) Reset() {
 	*x = SetClusterKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[42]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +6043,7 @@ func (x *SetClusterKey) String() string {
 func (*SetClusterKey) ProtoMessage() {}
 
 func (x *SetClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[42]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +6056,7 @@ func (x *SetClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterKey.ProtoReflect.Descriptor instead.
 func (*SetClusterKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{42}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetClusterKey) GetKey() *ClusterKey {
@@ -5464,7 +6085,7 @@ type ClusterKey struct {
 
 func (x *ClusterKey) Reset() {
 	*x = ClusterKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[43]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5476,7 +6097,7 @@ func (x *ClusterKey) String() string {
 func (*ClusterKey) ProtoMessage() {}
 
 func (x *ClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[43]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5489,7 +6110,7 @@ func (x *ClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
 func (*ClusterKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{43}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ClusterKey) GetWrapped() []byte {
@@ -5516,7 +6137,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[44]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5528,7 +6149,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[44]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5541,7 +6162,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{44}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RecordBackup) GetBackup() *Backup {
@@ -5574,7 +6195,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[45]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5586,7 +6207,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[45]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5599,7 +6220,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{45}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Backup) GetBackupId() string {
@@ -5679,7 +6300,7 @@ type RestoreTable struct {
 
 func (x *RestoreTable) Reset() {
 	*x = RestoreTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[46]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +6312,7 @@ func (x *RestoreTable) String() string {
 func (*RestoreTable) ProtoMessage() {}
 
 func (x *RestoreTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[46]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +6325,7 @@ func (x *RestoreTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTable.ProtoReflect.Descriptor instead.
 func (*RestoreTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{46}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RestoreTable) GetRestoreId() string {
@@ -5733,7 +6354,7 @@ type RestoreVersions struct {
 
 func (x *RestoreVersions) Reset() {
 	*x = RestoreVersions{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[47]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5745,7 +6366,7 @@ func (x *RestoreVersions) String() string {
 func (*RestoreVersions) ProtoMessage() {}
 
 func (x *RestoreVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[47]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5758,7 +6379,7 @@ func (x *RestoreVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreVersions.ProtoReflect.Descriptor instead.
 func (*RestoreVersions) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{47}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RestoreVersions) GetRestoreId() string {
@@ -5794,7 +6415,7 @@ type RestoreTopic struct {
 
 func (x *RestoreTopic) Reset() {
 	*x = RestoreTopic{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[48]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +6427,7 @@ func (x *RestoreTopic) String() string {
 func (*RestoreTopic) ProtoMessage() {}
 
 func (x *RestoreTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[48]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +6440,7 @@ func (x *RestoreTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTopic.ProtoReflect.Descriptor instead.
 func (*RestoreTopic) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{48}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RestoreTopic) GetRestoreId() string {
@@ -5849,14 +6470,16 @@ type FinishRestore struct {
 	TopicIds []uint32 `protobuf:"varint,6,rep,packed,name=topic_ids,json=topicIds,proto3" json:"topic_ids,omitempty"`
 	// Made by this command. Their sources have the ids of now; views among them those that they come with here, which no table has. Each view follows those that
 	// it reads.
-	Views         []*View `protobuf:"bytes,60,rep,name=views,proto3" json:"views,omitempty"`
+	Views []*View `protobuf:"bytes,60,rep,name=views,proto3" json:"views,omitempty"`
+	// Made by this command, unless a type of that name exists and has all their values. Format 9.
+	Types         []*EnumType `protobuf:"bytes,70,rep,name=types,proto3" json:"types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FinishRestore) Reset() {
 	*x = FinishRestore{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[49]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5868,7 +6491,7 @@ func (x *FinishRestore) String() string {
 func (*FinishRestore) ProtoMessage() {}
 
 func (x *FinishRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[49]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5881,7 +6504,7 @@ func (x *FinishRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRestore.ProtoReflect.Descriptor instead.
 func (*FinishRestore) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{49}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FinishRestore) GetRestoreId() string {
@@ -5933,6 +6556,13 @@ func (x *FinishRestore) GetViews() []*View {
 	return nil
 }
 
+func (x *FinishRestore) GetTypes() []*EnumType {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
 // AbandonRestore drops the tables and topics of a restore, which are still hidden: it begins anew. The end of the job does the same.
 type AbandonRestore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5943,7 +6573,7 @@ type AbandonRestore struct {
 
 func (x *AbandonRestore) Reset() {
 	*x = AbandonRestore{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[50]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6585,7 @@ func (x *AbandonRestore) String() string {
 func (*AbandonRestore) ProtoMessage() {}
 
 func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[50]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6598,7 @@ func (x *AbandonRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRestore.ProtoReflect.Descriptor instead.
 func (*AbandonRestore) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{50}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AbandonRestore) GetRestoreId() string {
@@ -5988,7 +6618,7 @@ type RestoreAccounts struct {
 
 func (x *RestoreAccounts) Reset() {
 	*x = RestoreAccounts{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[51]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6000,7 +6630,7 @@ func (x *RestoreAccounts) String() string {
 func (*RestoreAccounts) ProtoMessage() {}
 
 func (x *RestoreAccounts) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[51]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6013,7 +6643,7 @@ func (x *RestoreAccounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreAccounts.ProtoReflect.Descriptor instead.
 func (*RestoreAccounts) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{51}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RestoreAccounts) GetUsers() []*User {
@@ -6033,7 +6663,7 @@ type CreateUserKeys struct {
 
 func (x *CreateUserKeys) Reset() {
 	*x = CreateUserKeys{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[52]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6045,7 +6675,7 @@ func (x *CreateUserKeys) String() string {
 func (*CreateUserKeys) ProtoMessage() {}
 
 func (x *CreateUserKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[52]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6058,7 +6688,7 @@ func (x *CreateUserKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUserKeys.ProtoReflect.Descriptor instead.
 func (*CreateUserKeys) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{52}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateUserKeys) GetKeys() []*UserKey {
@@ -6079,7 +6709,7 @@ type UserKey struct {
 
 func (x *UserKey) Reset() {
 	*x = UserKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[53]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6091,7 +6721,7 @@ func (x *UserKey) String() string {
 func (*UserKey) ProtoMessage() {}
 
 func (x *UserKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[53]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6104,7 +6734,7 @@ func (x *UserKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserKey.ProtoReflect.Descriptor instead.
 func (*UserKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{53}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UserKey) GetUserId() string {
@@ -6132,7 +6762,7 @@ type UseFormat struct {
 
 func (x *UseFormat) Reset() {
 	*x = UseFormat{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[54]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6144,7 +6774,7 @@ func (x *UseFormat) String() string {
 func (*UseFormat) ProtoMessage() {}
 
 func (x *UseFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[54]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6157,7 +6787,7 @@ func (x *UseFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseFormat.ProtoReflect.Descriptor instead.
 func (*UseFormat) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{54}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UseFormat) GetFormat() uint32 {
@@ -6178,7 +6808,7 @@ type RegisterNode struct {
 
 func (x *RegisterNode) Reset() {
 	*x = RegisterNode{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[55]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6190,7 +6820,7 @@ func (x *RegisterNode) String() string {
 func (*RegisterNode) ProtoMessage() {}
 
 func (x *RegisterNode) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[55]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6203,7 +6833,7 @@ func (x *RegisterNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterNode.ProtoReflect.Descriptor instead.
 func (*RegisterNode) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{55}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RegisterNode) GetNode() *Node {
@@ -6225,7 +6855,7 @@ type SetNodeStatus struct {
 
 func (x *SetNodeStatus) Reset() {
 	*x = SetNodeStatus{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[56]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6237,7 +6867,7 @@ func (x *SetNodeStatus) String() string {
 func (*SetNodeStatus) ProtoMessage() {}
 
 func (x *SetNodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[56]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6250,7 +6880,7 @@ func (x *SetNodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeStatus.ProtoReflect.Descriptor instead.
 func (*SetNodeStatus) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{56}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetNodeStatus) GetNodeId() uint32 {
@@ -6284,7 +6914,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[57]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6296,7 +6926,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[57]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6309,7 +6939,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{57}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RemoveNode) GetNodeId() uint32 {
@@ -6337,7 +6967,7 @@ type SetReplica struct {
 
 func (x *SetReplica) Reset() {
 	*x = SetReplica{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[58]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6349,7 +6979,7 @@ func (x *SetReplica) String() string {
 func (*SetReplica) ProtoMessage() {}
 
 func (x *SetReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[58]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6362,7 +6992,7 @@ func (x *SetReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplica.ProtoReflect.Descriptor instead.
 func (*SetReplica) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{58}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SetReplica) GetGroup() uint32 {
@@ -6389,7 +7019,7 @@ type RemoveReplica struct {
 
 func (x *RemoveReplica) Reset() {
 	*x = RemoveReplica{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[59]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6401,7 +7031,7 @@ func (x *RemoveReplica) String() string {
 func (*RemoveReplica) ProtoMessage() {}
 
 func (x *RemoveReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[59]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6414,7 +7044,7 @@ func (x *RemoveReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplica.ProtoReflect.Descriptor instead.
 func (*RemoveReplica) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{59}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveReplica) GetGroup() uint32 {
@@ -6466,7 +7096,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[60]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6478,7 +7108,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[60]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6491,7 +7121,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{60}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Node) GetNodeId() uint32 {
@@ -6603,7 +7233,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[61]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6615,7 +7245,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[61]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6628,7 +7258,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{61}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Replica) GetNodeId() uint32 {
@@ -6664,7 +7294,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[62]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6676,7 +7306,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[62]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6689,7 +7319,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{62}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Placement) GetGroup() uint32 {
@@ -6715,7 +7345,7 @@ type VerifyCatalog struct {
 
 func (x *VerifyCatalog) Reset() {
 	*x = VerifyCatalog{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[63]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6727,7 +7357,7 @@ func (x *VerifyCatalog) String() string {
 func (*VerifyCatalog) ProtoMessage() {}
 
 func (x *VerifyCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[63]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6740,7 +7370,7 @@ func (x *VerifyCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCatalog.ProtoReflect.Descriptor instead.
 func (*VerifyCatalog) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{63}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{70}
 }
 
 type CreateNamespace struct {
@@ -6758,7 +7388,7 @@ type CreateNamespace struct {
 
 func (x *CreateNamespace) Reset() {
 	*x = CreateNamespace{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[64]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6770,7 +7400,7 @@ func (x *CreateNamespace) String() string {
 func (*CreateNamespace) ProtoMessage() {}
 
 func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[64]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6783,7 +7413,7 @@ func (x *CreateNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateNamespace.ProtoReflect.Descriptor instead.
 func (*CreateNamespace) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{64}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CreateNamespace) GetName() string {
@@ -6833,7 +7463,7 @@ type AlterNamespace struct {
 
 func (x *AlterNamespace) Reset() {
 	*x = AlterNamespace{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[65]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6845,7 +7475,7 @@ func (x *AlterNamespace) String() string {
 func (*AlterNamespace) ProtoMessage() {}
 
 func (x *AlterNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[65]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6858,7 +7488,7 @@ func (x *AlterNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterNamespace.ProtoReflect.Descriptor instead.
 func (*AlterNamespace) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{65}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AlterNamespace) GetName() string {
@@ -6887,7 +7517,7 @@ type DropNamespace struct {
 
 func (x *DropNamespace) Reset() {
 	*x = DropNamespace{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[66]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6899,7 +7529,7 @@ func (x *DropNamespace) String() string {
 func (*DropNamespace) ProtoMessage() {}
 
 func (x *DropNamespace) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[66]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6912,7 +7542,7 @@ func (x *DropNamespace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropNamespace.ProtoReflect.Descriptor instead.
 func (*DropNamespace) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{66}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DropNamespace) GetName() string {
@@ -6947,7 +7577,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[67]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7589,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[67]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7602,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{67}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -7031,7 +7661,7 @@ type AlterTable struct {
 
 func (x *AlterTable) Reset() {
 	*x = AlterTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[68]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7043,7 +7673,7 @@ func (x *AlterTable) String() string {
 func (*AlterTable) ProtoMessage() {}
 
 func (x *AlterTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[68]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7056,7 +7686,7 @@ func (x *AlterTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterTable.ProtoReflect.Descriptor instead.
 func (*AlterTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{68}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AlterTable) GetNamespace() string {
@@ -7432,7 +8062,7 @@ type AlterPolicy struct {
 
 func (x *AlterPolicy) Reset() {
 	*x = AlterPolicy{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[69]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7444,7 +8074,7 @@ func (x *AlterPolicy) String() string {
 func (*AlterPolicy) ProtoMessage() {}
 
 func (x *AlterPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[69]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7457,7 +8087,7 @@ func (x *AlterPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPolicy.ProtoReflect.Descriptor instead.
 func (*AlterPolicy) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{69}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AlterPolicy) GetName() string {
@@ -7521,7 +8151,7 @@ type RenameIndex struct {
 
 func (x *RenameIndex) Reset() {
 	*x = RenameIndex{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[70]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7533,7 +8163,7 @@ func (x *RenameIndex) String() string {
 func (*RenameIndex) ProtoMessage() {}
 
 func (x *RenameIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[70]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7546,7 +8176,7 @@ func (x *RenameIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameIndex.ProtoReflect.Descriptor instead.
 func (*RenameIndex) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{70}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RenameIndex) GetName() string {
@@ -7581,7 +8211,7 @@ type RenameTable struct {
 
 func (x *RenameTable) Reset() {
 	*x = RenameTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[71]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7593,7 +8223,7 @@ func (x *RenameTable) String() string {
 func (*RenameTable) ProtoMessage() {}
 
 func (x *RenameTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[71]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7606,7 +8236,7 @@ func (x *RenameTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameTable.ProtoReflect.Descriptor instead.
 func (*RenameTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{71}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RenameTable) GetTo() string {
@@ -7652,7 +8282,7 @@ type Storage struct {
 
 func (x *Storage) Reset() {
 	*x = Storage{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[72]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +8294,7 @@ func (x *Storage) String() string {
 func (*Storage) ProtoMessage() {}
 
 func (x *Storage) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[72]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +8307,7 @@ func (x *Storage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Storage.ProtoReflect.Descriptor instead.
 func (*Storage) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{72}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Storage) GetStorageId() string {
@@ -7792,7 +8422,7 @@ type CreateStorage struct {
 
 func (x *CreateStorage) Reset() {
 	*x = CreateStorage{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[73]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7804,7 +8434,7 @@ func (x *CreateStorage) String() string {
 func (*CreateStorage) ProtoMessage() {}
 
 func (x *CreateStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[73]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7817,7 +8447,7 @@ func (x *CreateStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateStorage.ProtoReflect.Descriptor instead.
 func (*CreateStorage) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{73}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *CreateStorage) GetStorage() *Storage {
@@ -7861,7 +8491,7 @@ type AlterStorage struct {
 
 func (x *AlterStorage) Reset() {
 	*x = AlterStorage{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[74]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7873,7 +8503,7 @@ func (x *AlterStorage) String() string {
 func (*AlterStorage) ProtoMessage() {}
 
 func (x *AlterStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[74]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7886,7 +8516,7 @@ func (x *AlterStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterStorage.ProtoReflect.Descriptor instead.
 func (*AlterStorage) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{74}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AlterStorage) GetStorageId() string {
@@ -7963,7 +8593,7 @@ type DropStorage struct {
 
 func (x *DropStorage) Reset() {
 	*x = DropStorage{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[75]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7975,7 +8605,7 @@ func (x *DropStorage) String() string {
 func (*DropStorage) ProtoMessage() {}
 
 func (x *DropStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[75]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7988,7 +8618,7 @@ func (x *DropStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropStorage.ProtoReflect.Descriptor instead.
 func (*DropStorage) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{75}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DropStorage) GetStorageId() string {
@@ -8016,7 +8646,7 @@ type CheckStorageRequest struct {
 
 func (x *CheckStorageRequest) Reset() {
 	*x = CheckStorageRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[76]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8028,7 +8658,7 @@ func (x *CheckStorageRequest) String() string {
 func (*CheckStorageRequest) ProtoMessage() {}
 
 func (x *CheckStorageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[76]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8041,7 +8671,7 @@ func (x *CheckStorageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorageRequest.ProtoReflect.Descriptor instead.
 func (*CheckStorageRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{76}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CheckStorageRequest) GetStorageId() string {
@@ -8078,7 +8708,7 @@ type CheckStorageResponse struct {
 
 func (x *CheckStorageResponse) Reset() {
 	*x = CheckStorageResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[77]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8090,7 +8720,7 @@ func (x *CheckStorageResponse) String() string {
 func (*CheckStorageResponse) ProtoMessage() {}
 
 func (x *CheckStorageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[77]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8103,7 +8733,7 @@ func (x *CheckStorageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStorageResponse.ProtoReflect.Descriptor instead.
 func (*CheckStorageResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{77}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *CheckStorageResponse) GetStorageId() string {
@@ -8190,7 +8820,7 @@ type RenameColumn struct {
 
 func (x *RenameColumn) Reset() {
 	*x = RenameColumn{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[78]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8832,7 @@ func (x *RenameColumn) String() string {
 func (*RenameColumn) ProtoMessage() {}
 
 func (x *RenameColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[78]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8845,7 @@ func (x *RenameColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameColumn.ProtoReflect.Descriptor instead.
 func (*RenameColumn) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{78}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RenameColumn) GetColumn() string {
@@ -8258,7 +8888,7 @@ type ModifyColumn struct {
 
 func (x *ModifyColumn) Reset() {
 	*x = ModifyColumn{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[79]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8270,7 +8900,7 @@ func (x *ModifyColumn) String() string {
 func (*ModifyColumn) ProtoMessage() {}
 
 func (x *ModifyColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[79]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8283,7 +8913,7 @@ func (x *ModifyColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModifyColumn.ProtoReflect.Descriptor instead.
 func (*ModifyColumn) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{79}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ModifyColumn) GetColumn() string {
@@ -8317,7 +8947,7 @@ type SetNotNull struct {
 
 func (x *SetNotNull) Reset() {
 	*x = SetNotNull{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[80]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8329,7 +8959,7 @@ func (x *SetNotNull) String() string {
 func (*SetNotNull) ProtoMessage() {}
 
 func (x *SetNotNull) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[80]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8342,7 +8972,7 @@ func (x *SetNotNull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNotNull.ProtoReflect.Descriptor instead.
 func (*SetNotNull) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{80}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetNotNull) GetColumn() string {
@@ -8370,7 +9000,7 @@ type SetDefault struct {
 
 func (x *SetDefault) Reset() {
 	*x = SetDefault{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[81]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8382,7 +9012,7 @@ func (x *SetDefault) String() string {
 func (*SetDefault) ProtoMessage() {}
 
 func (x *SetDefault) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[81]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8395,7 +9025,7 @@ func (x *SetDefault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDefault.ProtoReflect.Descriptor instead.
 func (*SetDefault) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{81}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SetDefault) GetColumn() string {
@@ -8425,7 +9055,7 @@ type DropTable struct {
 
 func (x *DropTable) Reset() {
 	*x = DropTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[82]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +9067,7 @@ func (x *DropTable) String() string {
 func (*DropTable) ProtoMessage() {}
 
 func (x *DropTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[82]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +9080,7 @@ func (x *DropTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropTable.ProtoReflect.Descriptor instead.
 func (*DropTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{82}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DropTable) GetNamespace() string {
@@ -8491,7 +9121,7 @@ type CreateUser struct {
 
 func (x *CreateUser) Reset() {
 	*x = CreateUser{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[83]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8503,7 +9133,7 @@ func (x *CreateUser) String() string {
 func (*CreateUser) ProtoMessage() {}
 
 func (x *CreateUser) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[83]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8516,7 +9146,7 @@ func (x *CreateUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateUser.ProtoReflect.Descriptor instead.
 func (*CreateUser) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{83}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *CreateUser) GetUser() *User {
@@ -8552,7 +9182,7 @@ type AlterUser struct {
 
 func (x *AlterUser) Reset() {
 	*x = AlterUser{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[84]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8564,7 +9194,7 @@ func (x *AlterUser) String() string {
 func (*AlterUser) ProtoMessage() {}
 
 func (x *AlterUser) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[84]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8577,7 +9207,7 @@ func (x *AlterUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterUser.ProtoReflect.Descriptor instead.
 func (*AlterUser) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{84}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AlterUser) GetUserId() string {
@@ -8651,7 +9281,7 @@ type SetApiKey struct {
 
 func (x *SetApiKey) Reset() {
 	*x = SetApiKey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[85]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8663,7 +9293,7 @@ func (x *SetApiKey) String() string {
 func (*SetApiKey) ProtoMessage() {}
 
 func (x *SetApiKey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[85]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8676,7 +9306,7 @@ func (x *SetApiKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetApiKey.ProtoReflect.Descriptor instead.
 func (*SetApiKey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{85}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *SetApiKey) GetUserId() string {
@@ -8742,7 +9372,7 @@ type BindLogin struct {
 
 func (x *BindLogin) Reset() {
 	*x = BindLogin{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[86]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8754,7 +9384,7 @@ func (x *BindLogin) String() string {
 func (*BindLogin) ProtoMessage() {}
 
 func (x *BindLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[86]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8767,7 +9397,7 @@ func (x *BindLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindLogin.ProtoReflect.Descriptor instead.
 func (*BindLogin) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{86}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BindLogin) GetUserId() string {
@@ -8809,7 +9439,7 @@ type UseRefreshToken struct {
 
 func (x *UseRefreshToken) Reset() {
 	*x = UseRefreshToken{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[87]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8821,7 +9451,7 @@ func (x *UseRefreshToken) String() string {
 func (*UseRefreshToken) ProtoMessage() {}
 
 func (x *UseRefreshToken) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[87]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8834,7 +9464,7 @@ func (x *UseRefreshToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseRefreshToken.ProtoReflect.Descriptor instead.
 func (*UseRefreshToken) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{87}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *UseRefreshToken) GetUserId() string {
@@ -8892,7 +9522,7 @@ type GatewaySecret struct {
 
 func (x *GatewaySecret) Reset() {
 	*x = GatewaySecret{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[88]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8904,7 +9534,7 @@ func (x *GatewaySecret) String() string {
 func (*GatewaySecret) ProtoMessage() {}
 
 func (x *GatewaySecret) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[88]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8917,7 +9547,7 @@ func (x *GatewaySecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewaySecret.ProtoReflect.Descriptor instead.
 func (*GatewaySecret) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{88}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GatewaySecret) GetName() string {
@@ -8954,7 +9584,7 @@ type SetGatewaySecret struct {
 
 func (x *SetGatewaySecret) Reset() {
 	*x = SetGatewaySecret{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[89]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8966,7 +9596,7 @@ func (x *SetGatewaySecret) String() string {
 func (*SetGatewaySecret) ProtoMessage() {}
 
 func (x *SetGatewaySecret) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[89]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8979,7 +9609,7 @@ func (x *SetGatewaySecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGatewaySecret.ProtoReflect.Descriptor instead.
 func (*SetGatewaySecret) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{89}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SetGatewaySecret) GetName() string {
@@ -9012,7 +9642,7 @@ type GetGatewaySecretRequest struct {
 
 func (x *GetGatewaySecretRequest) Reset() {
 	*x = GetGatewaySecretRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[90]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9024,7 +9654,7 @@ func (x *GetGatewaySecretRequest) String() string {
 func (*GetGatewaySecretRequest) ProtoMessage() {}
 
 func (x *GetGatewaySecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[90]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9037,7 +9667,7 @@ func (x *GetGatewaySecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGatewaySecretRequest.ProtoReflect.Descriptor instead.
 func (*GetGatewaySecretRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{90}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *GetGatewaySecretRequest) GetName() string {
@@ -9057,7 +9687,7 @@ type GetGatewaySecretResponse struct {
 
 func (x *GetGatewaySecretResponse) Reset() {
 	*x = GetGatewaySecretResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[91]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9069,7 +9699,7 @@ func (x *GetGatewaySecretResponse) String() string {
 func (*GetGatewaySecretResponse) ProtoMessage() {}
 
 func (x *GetGatewaySecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[91]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9082,7 +9712,7 @@ func (x *GetGatewaySecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGatewaySecretResponse.ProtoReflect.Descriptor instead.
 func (*GetGatewaySecretResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{91}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *GetGatewaySecretResponse) GetSecret() *GatewaySecret {
@@ -9102,7 +9732,7 @@ type DropUser struct {
 
 func (x *DropUser) Reset() {
 	*x = DropUser{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[92]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9114,7 +9744,7 @@ func (x *DropUser) String() string {
 func (*DropUser) ProtoMessage() {}
 
 func (x *DropUser) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[92]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9127,7 +9757,7 @@ func (x *DropUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUser.ProtoReflect.Descriptor instead.
 func (*DropUser) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{92}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DropUser) GetUserId() string {
@@ -9153,7 +9783,7 @@ type RestoreUser struct {
 
 func (x *RestoreUser) Reset() {
 	*x = RestoreUser{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[93]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9165,7 +9795,7 @@ func (x *RestoreUser) String() string {
 func (*RestoreUser) ProtoMessage() {}
 
 func (x *RestoreUser) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[93]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9178,7 +9808,7 @@ func (x *RestoreUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreUser.ProtoReflect.Descriptor instead.
 func (*RestoreUser) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{93}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RestoreUser) GetUserId() string {
@@ -9206,7 +9836,7 @@ type RecordLogin struct {
 
 func (x *RecordLogin) Reset() {
 	*x = RecordLogin{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[94]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9848,7 @@ func (x *RecordLogin) String() string {
 func (*RecordLogin) ProtoMessage() {}
 
 func (x *RecordLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[94]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9861,7 @@ func (x *RecordLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordLogin.ProtoReflect.Descriptor instead.
 func (*RecordLogin) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{94}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RecordLogin) GetUserId() string {
@@ -9288,7 +9918,7 @@ type TablePurged struct {
 
 func (x *TablePurged) Reset() {
 	*x = TablePurged{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[95]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9300,7 +9930,7 @@ func (x *TablePurged) String() string {
 func (*TablePurged) ProtoMessage() {}
 
 func (x *TablePurged) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[95]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9313,7 +9943,7 @@ func (x *TablePurged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TablePurged.ProtoReflect.Descriptor instead.
 func (*TablePurged) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{95}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *TablePurged) GetTableId() uint32 {
@@ -9339,7 +9969,7 @@ type RevokeTokens struct {
 
 func (x *RevokeTokens) Reset() {
 	*x = RevokeTokens{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[96]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9351,7 +9981,7 @@ func (x *RevokeTokens) String() string {
 func (*RevokeTokens) ProtoMessage() {}
 
 func (x *RevokeTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[96]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9364,7 +9994,7 @@ func (x *RevokeTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokens.ProtoReflect.Descriptor instead.
 func (*RevokeTokens) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{96}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RevokeTokens) GetUserId() string {
@@ -9390,7 +10020,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[97]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9402,7 +10032,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[97]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9415,7 +10045,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{97}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -9464,7 +10094,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[98]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +10106,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[98]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +10119,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{98}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CreateJob) GetJob() *Job {
@@ -9516,7 +10146,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[99]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9528,7 +10158,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[99]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9541,7 +10171,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{99}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *UpdateJob) GetJobId() string {
@@ -9601,7 +10231,7 @@ type BeginErase struct {
 
 func (x *BeginErase) Reset() {
 	*x = BeginErase{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[100]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9613,7 +10243,7 @@ func (x *BeginErase) String() string {
 func (*BeginErase) ProtoMessage() {}
 
 func (x *BeginErase) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[100]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9626,7 +10256,7 @@ func (x *BeginErase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginErase.ProtoReflect.Descriptor instead.
 func (*BeginErase) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{100}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *BeginErase) GetUserId() string {
@@ -9670,7 +10300,7 @@ type UpdateErasure struct {
 
 func (x *UpdateErasure) Reset() {
 	*x = UpdateErasure{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[101]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9682,7 +10312,7 @@ func (x *UpdateErasure) String() string {
 func (*UpdateErasure) ProtoMessage() {}
 
 func (x *UpdateErasure) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[101]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9695,7 +10325,7 @@ func (x *UpdateErasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateErasure.ProtoReflect.Descriptor instead.
 func (*UpdateErasure) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{101}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *UpdateErasure) GetJobId() string {
@@ -9752,7 +10382,7 @@ type FinishErase struct {
 
 func (x *FinishErase) Reset() {
 	*x = FinishErase{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[102]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9764,7 +10394,7 @@ func (x *FinishErase) String() string {
 func (*FinishErase) ProtoMessage() {}
 
 func (x *FinishErase) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[102]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9777,7 +10407,7 @@ func (x *FinishErase) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishErase.ProtoReflect.Descriptor instead.
 func (*FinishErase) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{102}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *FinishErase) GetJobId() string {
@@ -9806,7 +10436,7 @@ type DisownUser struct {
 
 func (x *DisownUser) Reset() {
 	*x = DisownUser{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[103]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9818,7 +10448,7 @@ func (x *DisownUser) String() string {
 func (*DisownUser) ProtoMessage() {}
 
 func (x *DisownUser) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[103]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9831,7 +10461,7 @@ func (x *DisownUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisownUser.ProtoReflect.Descriptor instead.
 func (*DisownUser) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{103}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DisownUser) GetUserId() string {
@@ -9873,7 +10503,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[104]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9885,7 +10515,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[104]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9898,7 +10528,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{104}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Erasure) GetJobId() string {
@@ -10004,7 +10634,7 @@ type KeptFiles struct {
 
 func (x *KeptFiles) Reset() {
 	*x = KeptFiles{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[105]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10016,7 +10646,7 @@ func (x *KeptFiles) String() string {
 func (*KeptFiles) ProtoMessage() {}
 
 func (x *KeptFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[105]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10029,7 +10659,7 @@ func (x *KeptFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptFiles.ProtoReflect.Descriptor instead.
 func (*KeptFiles) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{105}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *KeptFiles) GetStorageId() string {
@@ -10060,7 +10690,7 @@ type ErasureSurvey struct {
 
 func (x *ErasureSurvey) Reset() {
 	*x = ErasureSurvey{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[106]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10072,7 +10702,7 @@ func (x *ErasureSurvey) String() string {
 func (*ErasureSurvey) ProtoMessage() {}
 
 func (x *ErasureSurvey) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[106]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10085,7 +10715,7 @@ func (x *ErasureSurvey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasureSurvey.ProtoReflect.Descriptor instead.
 func (*ErasureSurvey) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{106}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ErasureSurvey) GetTables() []*ErasedTable {
@@ -10129,7 +10759,7 @@ type ErasedTable struct {
 
 func (x *ErasedTable) Reset() {
 	*x = ErasedTable{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[107]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10141,7 +10771,7 @@ func (x *ErasedTable) String() string {
 func (*ErasedTable) ProtoMessage() {}
 
 func (x *ErasedTable) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[107]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10154,7 +10784,7 @@ func (x *ErasedTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasedTable.ProtoReflect.Descriptor instead.
 func (*ErasedTable) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{107}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ErasedTable) GetTableId() uint32 {
@@ -10233,7 +10863,7 @@ type ErasedFile struct {
 
 func (x *ErasedFile) Reset() {
 	*x = ErasedFile{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[108]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10245,7 +10875,7 @@ func (x *ErasedFile) String() string {
 func (*ErasedFile) ProtoMessage() {}
 
 func (x *ErasedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[108]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10258,7 +10888,7 @@ func (x *ErasedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasedFile.ProtoReflect.Descriptor instead.
 func (*ErasedFile) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{108}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ErasedFile) GetPath() string {
@@ -10306,7 +10936,7 @@ type ErasedNode struct {
 
 func (x *ErasedNode) Reset() {
 	*x = ErasedNode{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[109]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10318,7 +10948,7 @@ func (x *ErasedNode) String() string {
 func (*ErasedNode) ProtoMessage() {}
 
 func (x *ErasedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[109]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10331,7 +10961,7 @@ func (x *ErasedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasedNode.ProtoReflect.Descriptor instead.
 func (*ErasedNode) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{109}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ErasedNode) GetNodeId() uint32 {
@@ -10389,7 +11019,7 @@ type ErasedBackup struct {
 
 func (x *ErasedBackup) Reset() {
 	*x = ErasedBackup{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[110]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10401,7 +11031,7 @@ func (x *ErasedBackup) String() string {
 func (*ErasedBackup) ProtoMessage() {}
 
 func (x *ErasedBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[110]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10414,7 +11044,7 @@ func (x *ErasedBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErasedBackup.ProtoReflect.Descriptor instead.
 func (*ErasedBackup) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{110}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ErasedBackup) GetBackupId() string {
@@ -10451,7 +11081,7 @@ type ListErasuresRequest struct {
 
 func (x *ListErasuresRequest) Reset() {
 	*x = ListErasuresRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[111]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10463,7 +11093,7 @@ func (x *ListErasuresRequest) String() string {
 func (*ListErasuresRequest) ProtoMessage() {}
 
 func (x *ListErasuresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[111]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10476,7 +11106,7 @@ func (x *ListErasuresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListErasuresRequest.ProtoReflect.Descriptor instead.
 func (*ListErasuresRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{111}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *ListErasuresRequest) GetAfterJobId() string {
@@ -10510,7 +11140,7 @@ type ListErasuresResponse struct {
 
 func (x *ListErasuresResponse) Reset() {
 	*x = ListErasuresResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[112]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10522,7 +11152,7 @@ func (x *ListErasuresResponse) String() string {
 func (*ListErasuresResponse) ProtoMessage() {}
 
 func (x *ListErasuresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[112]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10535,7 +11165,7 @@ func (x *ListErasuresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListErasuresResponse.ProtoReflect.Descriptor instead.
 func (*ListErasuresResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{112}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListErasuresResponse) GetErasures() []*Erasure {
@@ -10576,7 +11206,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[113]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +11218,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[113]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +11231,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{113}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ApplyResponse) GetChanged() bool {
@@ -10684,7 +11314,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[114]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10696,7 +11326,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[114]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10709,7 +11339,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{114}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *WatchRequest) GetAlive() bool {
@@ -10741,6 +11371,8 @@ type WatchResponse struct {
 	//	*WatchResponse_TopicDropped
 	//	*WatchResponse_ViewChanged
 	//	*WatchResponse_ViewDropped
+	//	*WatchResponse_TypeChanged
+	//	*WatchResponse_TypeDropped
 	Event         isWatchResponse_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10748,7 +11380,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[115]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10760,7 +11392,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[115]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10773,7 +11405,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{115}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *WatchResponse) GetVersion() uint64 {
@@ -10934,6 +11566,24 @@ func (x *WatchResponse) GetViewDropped() uint32 {
 	return 0
 }
 
+func (x *WatchResponse) GetTypeChanged() *EnumType {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_TypeChanged); ok {
+			return x.TypeChanged
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetTypeDropped() uint32 {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_TypeDropped); ok {
+			return x.TypeDropped
+		}
+	}
+	return 0
+}
+
 type isWatchResponse_Event interface {
 	isWatchResponse_Event()
 }
@@ -11008,6 +11658,15 @@ type WatchResponse_ViewDropped struct {
 	ViewDropped uint32 `protobuf:"varint,61,opt,name=view_dropped,json=viewDropped,proto3,oneof"`
 }
 
+type WatchResponse_TypeChanged struct {
+	TypeChanged *EnumType `protobuf:"bytes,70,opt,name=type_changed,json=typeChanged,proto3,oneof"`
+}
+
+type WatchResponse_TypeDropped struct {
+	// By id.
+	TypeDropped uint32 `protobuf:"varint,71,opt,name=type_dropped,json=typeDropped,proto3,oneof"`
+}
+
 func (*WatchResponse_Snapshot) isWatchResponse_Event() {}
 
 func (*WatchResponse_NamespaceCreated) isWatchResponse_Event() {}
@@ -11040,6 +11699,10 @@ func (*WatchResponse_ViewChanged) isWatchResponse_Event() {}
 
 func (*WatchResponse_ViewDropped) isWatchResponse_Event() {}
 
+func (*WatchResponse_TypeChanged) isWatchResponse_Event() {}
+
+func (*WatchResponse_TypeDropped) isWatchResponse_Event() {}
+
 // Alive says that the node is there and has nothing new: one that is paused, or behind a network that swallows
 // everything, closes no connection.
 type Alive struct {
@@ -11050,7 +11713,7 @@ type Alive struct {
 
 func (x *Alive) Reset() {
 	*x = Alive{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[116]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11062,7 +11725,7 @@ func (x *Alive) String() string {
 func (*Alive) ProtoMessage() {}
 
 func (x *Alive) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[116]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11075,7 +11738,7 @@ func (x *Alive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alive.ProtoReflect.Descriptor instead.
 func (*Alive) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{116}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{123}
 }
 
 type Snapshot struct {
@@ -11091,16 +11754,17 @@ type Snapshot struct {
 	Placements        []*Placement `protobuf:"bytes,6,rep,name=placements,proto3" json:"placements,omitempty"`
 	ReplicationFactor uint32       `protobuf:"varint,7,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	// Without credentials.
-	Storages      []*Storage `protobuf:"bytes,31,rep,name=storages,proto3" json:"storages,omitempty"`
-	Topics        []*Topic   `protobuf:"bytes,40,rep,name=topics,proto3" json:"topics,omitempty"`
-	Views         []*View    `protobuf:"bytes,60,rep,name=views,proto3" json:"views,omitempty"`
+	Storages      []*Storage  `protobuf:"bytes,31,rep,name=storages,proto3" json:"storages,omitempty"`
+	Topics        []*Topic    `protobuf:"bytes,40,rep,name=topics,proto3" json:"topics,omitempty"`
+	Views         []*View     `protobuf:"bytes,60,rep,name=views,proto3" json:"views,omitempty"`
+	Types         []*EnumType `protobuf:"bytes,70,rep,name=types,proto3" json:"types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[117]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11112,7 +11776,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[117]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11125,7 +11789,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{117}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Snapshot) GetNamespaces() []*Namespace {
@@ -11198,6 +11862,13 @@ func (x *Snapshot) GetViews() []*View {
 	return nil
 }
 
+func (x *Snapshot) GetTypes() []*EnumType {
+	if x != nil {
+		return x.Types
+	}
+	return nil
+}
+
 type GetUserRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	UserId string                 `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
@@ -11209,7 +11880,7 @@ type GetUserRequest struct {
 
 func (x *GetUserRequest) Reset() {
 	*x = GetUserRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[118]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11221,7 +11892,7 @@ func (x *GetUserRequest) String() string {
 func (*GetUserRequest) ProtoMessage() {}
 
 func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[118]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11234,7 +11905,7 @@ func (x *GetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserRequest.ProtoReflect.Descriptor instead.
 func (*GetUserRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{118}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *GetUserRequest) GetUserId() string {
@@ -11267,7 +11938,7 @@ type GetUserResponse struct {
 
 func (x *GetUserResponse) Reset() {
 	*x = GetUserResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[119]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11279,7 +11950,7 @@ func (x *GetUserResponse) String() string {
 func (*GetUserResponse) ProtoMessage() {}
 
 func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[119]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11292,7 +11963,7 @@ func (x *GetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUserResponse.ProtoReflect.Descriptor instead.
 func (*GetUserResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{119}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetUserResponse) GetUser() *User {
@@ -11334,7 +12005,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[120]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11346,7 +12017,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[120]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11359,7 +12030,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{120}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ListUsersRequest) GetAfterUserId() string {
@@ -11386,7 +12057,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[121]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11398,7 +12069,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[121]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11411,7 +12082,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{121}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ListUsersResponse) GetUsers() []*User {
@@ -11439,7 +12110,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[122]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11451,7 +12122,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[122]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11464,7 +12135,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{122}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListJobsRequest) GetAfterJobId() string {
@@ -11491,7 +12162,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[123]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11503,7 +12174,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[123]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11516,7 +12187,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{123}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListJobsResponse) GetJobs() []*Job {
@@ -11546,7 +12217,7 @@ type ListTableVersionsRequest struct {
 
 func (x *ListTableVersionsRequest) Reset() {
 	*x = ListTableVersionsRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[124]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11558,7 +12229,7 @@ func (x *ListTableVersionsRequest) String() string {
 func (*ListTableVersionsRequest) ProtoMessage() {}
 
 func (x *ListTableVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[124]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11571,7 +12242,7 @@ func (x *ListTableVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListTableVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{124}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ListTableVersionsRequest) GetTableId() uint32 {
@@ -11605,7 +12276,7 @@ type ListTableVersionsResponse struct {
 
 func (x *ListTableVersionsResponse) Reset() {
 	*x = ListTableVersionsResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[125]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11617,7 +12288,7 @@ func (x *ListTableVersionsResponse) String() string {
 func (*ListTableVersionsResponse) ProtoMessage() {}
 
 func (x *ListTableVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[125]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11630,7 +12301,7 @@ func (x *ListTableVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTableVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListTableVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{125}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListTableVersionsResponse) GetTables() []*Table {
@@ -11661,7 +12332,7 @@ type ListUserKeysRequest struct {
 
 func (x *ListUserKeysRequest) Reset() {
 	*x = ListUserKeysRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[126]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11673,7 +12344,7 @@ func (x *ListUserKeysRequest) String() string {
 func (*ListUserKeysRequest) ProtoMessage() {}
 
 func (x *ListUserKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[126]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11686,7 +12357,7 @@ func (x *ListUserKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUserKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListUserKeysRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{126}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListUserKeysRequest) GetUserIds() []string {
@@ -11721,7 +12392,7 @@ type ListUserKeysResponse struct {
 
 func (x *ListUserKeysResponse) Reset() {
 	*x = ListUserKeysResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[127]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11733,7 +12404,7 @@ func (x *ListUserKeysResponse) String() string {
 func (*ListUserKeysResponse) ProtoMessage() {}
 
 func (x *ListUserKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[127]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11746,7 +12417,7 @@ func (x *ListUserKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUserKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListUserKeysResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{127}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListUserKeysResponse) GetKeys() []*UserKey {
@@ -11771,7 +12442,7 @@ type ListBackupsRequest struct {
 
 func (x *ListBackupsRequest) Reset() {
 	*x = ListBackupsRequest{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[128]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11783,7 +12454,7 @@ func (x *ListBackupsRequest) String() string {
 func (*ListBackupsRequest) ProtoMessage() {}
 
 func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[128]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11796,7 +12467,7 @@ func (x *ListBackupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsRequest.ProtoReflect.Descriptor instead.
 func (*ListBackupsRequest) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{128}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{135}
 }
 
 type ListBackupsResponse struct {
@@ -11809,7 +12480,7 @@ type ListBackupsResponse struct {
 
 func (x *ListBackupsResponse) Reset() {
 	*x = ListBackupsResponse{}
-	mi := &file_catalog_v1_catalog_proto_msgTypes[129]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11821,7 +12492,7 @@ func (x *ListBackupsResponse) String() string {
 func (*ListBackupsResponse) ProtoMessage() {}
 
 func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_catalog_v1_catalog_proto_msgTypes[129]
+	mi := &file_catalog_v1_catalog_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11834,7 +12505,7 @@ func (x *ListBackupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBackupsResponse.ProtoReflect.Descriptor instead.
 func (*ListBackupsResponse) Descriptor() ([]byte, []int) {
-	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{129}
+	return file_catalog_v1_catalog_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListBackupsResponse) GetBackups() []*Backup {
@@ -11856,7 +12527,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\ractor_user_id\x18\x03 \x01(\tR\vactorUserId\x12\x16\n" +
 	"\x06client\x18\n" +
 	" \x01(\tR\x06client\x12\x1c\n" +
-	"\tdelegated\x18\v \x01(\bR\tdelegated\"\x86\x02\n" +
+	"\tdelegated\x18\v \x01(\bR\tdelegated\"\xe9\x02\n" +
 	"\x04Type\x12(\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x14.catalog.v1.TypeKindR\x04kind\x12\x1c\n" +
 	"\tprecision\x18\x02 \x01(\rR\tprecision\x12\x14\n" +
@@ -11865,11 +12536,29 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x0ewith_time_zone\x18\x05 \x01(\bR\fwithTimeZone\x12\x16\n" +
 	"\x06length\x18\x06 \x01(\rR\x06length\x12\x16\n" +
 	"\x06padded\x18\a \x01(\bR\x06padded\x12\x1f\n" +
-	"\bfraction\x18\b \x01(\rH\x00R\bfraction\x88\x01\x01B\v\n" +
-	"\t_fraction\"P\n" +
+	"\bfraction\x18\b \x01(\rH\x00R\bfraction\x88\x01\x01\x12.\n" +
+	"\aelement\x18\t \x01(\x0e2\x14.catalog.v1.TypeKindR\aelement\x121\n" +
+	"\tenum_type\x18\n" +
+	" \x01(\v2\x14.catalog.v1.EnumTypeR\benumTypeB\v\n" +
+	"\t_fraction\"\xe1\x01\n" +
+	"\bEnumType\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12!\n" +
+	"\fwritten_name\x18\x04 \x01(\tR\vwrittenName\x12+\n" +
+	"\x11written_namespace\x18\x05 \x01(\tR\x10writtenNamespace\x12-\n" +
+	"\x06labels\x18\x06 \x03(\v2\x15.catalog.v1.EnumLabelR\x06labels\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\"5\n" +
+	"\tEnumLabel\x12\x14\n" +
+	"\x05label\x18\x01 \x01(\tR\x05label\x12\x12\n" +
+	"\x04rank\x18\x02 \x01(\fR\x04rank\"\x93\x01\n" +
 	"\aDefault\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.catalog.v1.DefaultKindR\x04kind\x12\x18\n" +
-	"\aliteral\x18\x02 \x01(\fR\aliteral\"\x80\x04\n" +
+	"\aliteral\x18\x02 \x01(\fR\aliteral\x12-\n" +
+	"\n" +
+	"expression\x18\x03 \x01(\v2\r.expr.v1.ExprR\n" +
+	"expression\x12\x12\n" +
+	"\x04text\x18\x04 \x01(\tR\x04text\"\xc0\x04\n" +
 	"\x06Column\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12$\n" +
@@ -11888,7 +12577,8 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x0enot_null_added\x18\f \x01(\bR\fnotNullAdded\x12!\n" +
 	"\fwritten_name\x18\r \x01(\tR\vwrittenName\x12!\n" +
 	"\fbackfill_job\x18( \x01(\tR\vbackfillJob\x123\n" +
-	"\bbackfill\x18) \x01(\x0e2\x17.catalog.v1.DefaultKindR\bbackfill\"\xa1\x06\n" +
+	"\bbackfill\x18) \x01(\x0e2\x17.catalog.v1.DefaultKindR\bbackfill\x12>\n" +
+	"\x13backfill_expression\x18* \x01(\v2\r.expr.v1.ExprR\x12backfillExpression\"\xa1\x06\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -11995,7 +12685,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\toperation\x18\x02 \x01(\x0e2\x1a.catalog.v1.TopicOperationR\toperation\x122\n" +
 	"\apayload\x18\x03 \x01(\x0e2\x18.catalog.v1.TopicPayloadR\apayload\x12\x1c\n" +
 	"\tcondition\x18\x04 \x01(\tR\tcondition\x12%\n" +
-	"\x06filter\x18\x05 \x01(\v2\r.expr.v1.ExprR\x06filter\"\xf5\x02\n" +
+	"\x06filter\x18\x05 \x01(\v2\r.expr.v1.ExprR\x06filter\"\xa1\x03\n" +
 	"\x04View\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
@@ -12009,7 +12699,13 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"created_by\x18\t \x01(\tR\tcreatedBy\x12\"\n" +
 	"\rcreated_at_us\x18\n" +
 	" \x01(\x03R\vcreatedAtUs\x12\"\n" +
-	"\rupdated_at_us\x18\v \x01(\x03R\vupdatedAtUs\"m\n" +
+	"\rupdated_at_us\x18\v \x01(\x03R\vupdatedAtUs\x12*\n" +
+	"\x05types\x18\f \x03(\v2\x14.catalog.v1.ViewTypeR\x05types\"d\n" +
+	"\bViewType\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06labels\x18\x04 \x03(\tR\x06labels\"m\n" +
 	"\n" +
 	"ViewSource\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
@@ -12110,7 +12806,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x0estart_position\x18\t \x01(\x06R\rstartPosition\"b\n" +
 	"\fApplyRequest\x12-\n" +
 	"\acommand\x18\x01 \x01(\v2\x13.catalog.v1.CommandR\acommand\x12#\n" +
-	"\rname_detached\x18\x02 \x01(\bR\fnameDetached\"\xb7\x1a\n" +
+	"\rname_detached\x18\x02 \x01(\bR\fnameDetached\"\xdf\x1b\n" +
 	"\aCommand\x12\x17\n" +
 	"\atime_us\x18\x01 \x01(\x03R\x06timeUs\x12H\n" +
 	"\x10create_namespace\x18\x02 \x01(\v2\x1b.catalog.v1.CreateNamespaceH\x00R\x0fcreateNamespace\x12B\n" +
@@ -12182,11 +12878,34 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"createView\x126\n" +
 	"\n" +
 	"alter_view\x18[ \x01(\v2\x15.catalog.v1.AlterViewH\x00R\talterView\x123\n" +
-	"\tdrop_view\x18\\ \x01(\v2\x14.catalog.v1.DropViewH\x00R\bdropView\x12\x1d\n" +
+	"\tdrop_view\x18\\ \x01(\v2\x14.catalog.v1.DropViewH\x00R\bdropView\x129\n" +
+	"\vcreate_type\x18d \x01(\v2\x16.catalog.v1.CreateTypeH\x00R\n" +
+	"createType\x126\n" +
+	"\n" +
+	"alter_type\x18e \x01(\v2\x15.catalog.v1.AlterTypeH\x00R\talterType\x123\n" +
+	"\tdrop_type\x18f \x01(\v2\x14.catalog.v1.DropTypeH\x00R\bdropType\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x0e \x01(\fR\trequestId\x12'\n" +
 	"\x05audit\x18G \x01(\v2\x11.catalog.v1.AuditR\x05auditB\t\n" +
-	"\acommand\"Z\n" +
+	"\acommand\"6\n" +
+	"\n" +
+	"CreateType\x12(\n" +
+	"\x04type\x18\x01 \x01(\v2\x14.catalog.v1.EnumTypeR\x04type\"\xfe\x01\n" +
+	"\tAlterType\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x124\n" +
+	"\tadd_label\x18\x03 \x01(\v2\x15.catalog.v1.EnumLabelH\x00R\baddLabel\x12<\n" +
+	"\frename_label\x18\x04 \x01(\v2\x17.catalog.v1.RenameLabelH\x00R\vrenameLabel\x12\x1d\n" +
+	"\trename_to\x18\x05 \x01(\tH\x00R\brenameTo\x12\"\n" +
+	"\rif_not_exists\x18\x06 \x01(\bR\vifNotExistsB\b\n" +
+	"\x06change\"1\n" +
+	"\vRenameLabel\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x02 \x01(\tR\x02to\"m\n" +
+	"\bDropType\x12*\n" +
+	"\x05types\x18\x01 \x03(\v2\x14.catalog.v1.EnumTypeR\x05types\x12\x1b\n" +
+	"\tif_exists\x18\x02 \x01(\bR\bifExists\x12\x18\n" +
+	"\acascade\x18\x03 \x01(\bR\acascade\"Z\n" +
 	"\vCreateTopic\x12'\n" +
 	"\x05topic\x18\x01 \x01(\v2\x11.catalog.v1.TopicR\x05topic\x12\"\n" +
 	"\rif_not_exists\x18\x02 \x01(\bR\vifNotExists\"\x8c\x03\n" +
@@ -12304,7 +13023,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\fRestoreTopic\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12'\n" +
-	"\x05topic\x18\x02 \x01(\v2\x11.catalog.v1.TopicR\x05topic\"\x96\x02\n" +
+	"\x05topic\x18\x02 \x01(\v2\x11.catalog.v1.TopicR\x05topic\"\xc2\x02\n" +
 	"\rFinishRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x125\n" +
@@ -12315,7 +13034,8 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\bprogress\x18\x04 \x01(\v2\x17.catalog.v1.JobProgressR\bprogress\x12\x1b\n" +
 	"\ttable_ids\x18\x05 \x03(\rR\btableIds\x12\x1b\n" +
 	"\ttopic_ids\x18\x06 \x03(\rR\btopicIds\x12&\n" +
-	"\x05views\x18< \x03(\v2\x10.catalog.v1.ViewR\x05views\"/\n" +
+	"\x05views\x18< \x03(\v2\x10.catalog.v1.ViewR\x05views\x12*\n" +
+	"\x05types\x18F \x03(\v2\x14.catalog.v1.EnumTypeR\x05types\"/\n" +
 	"\x0eAbandonRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\"9\n" +
@@ -12712,7 +13432,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x05topic\x18P \x01(\v2\x11.catalog.v1.TopicR\x05topic\x12$\n" +
 	"\x04view\x18< \x01(\v2\x10.catalog.v1.ViewR\x04view\"$\n" +
 	"\fWatchRequest\x12\x14\n" +
-	"\x05alive\x18\x01 \x01(\bR\x05alive\"\xd6\x06\n" +
+	"\x05alive\x18\x01 \x01(\bR\x05alive\"\xb6\a\n" +
 	"\rWatchResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
 	"\bsnapshot\x18\x02 \x01(\v2\x14.catalog.v1.SnapshotH\x00R\bsnapshot\x12D\n" +
@@ -12731,9 +13451,11 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\rtopic_changed\x18( \x01(\v2\x11.catalog.v1.TopicH\x00R\ftopicChanged\x12%\n" +
 	"\rtopic_dropped\x18) \x01(\rH\x00R\ftopicDropped\x125\n" +
 	"\fview_changed\x18< \x01(\v2\x10.catalog.v1.ViewH\x00R\vviewChanged\x12#\n" +
-	"\fview_dropped\x18= \x01(\rH\x00R\vviewDroppedB\a\n" +
+	"\fview_dropped\x18= \x01(\rH\x00R\vviewDropped\x129\n" +
+	"\ftype_changed\x18F \x01(\v2\x14.catalog.v1.EnumTypeH\x00R\vtypeChanged\x12#\n" +
+	"\ftype_dropped\x18G \x01(\rH\x00R\vtypeDroppedB\a\n" +
 	"\x05event\"\a\n" +
-	"\x05Alive\"\xb5\x03\n" +
+	"\x05Alive\"\xe1\x03\n" +
 	"\bSnapshot\x125\n" +
 	"\n" +
 	"namespaces\x18\x01 \x03(\v2\x15.catalog.v1.NamespaceR\n" +
@@ -12749,7 +13471,8 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x12replication_factor\x18\a \x01(\rR\x11replicationFactor\x12/\n" +
 	"\bstorages\x18\x1f \x03(\v2\x13.catalog.v1.StorageR\bstorages\x12)\n" +
 	"\x06topics\x18( \x03(\v2\x11.catalog.v1.TopicR\x06topics\x12&\n" +
-	"\x05views\x18< \x03(\v2\x10.catalog.v1.ViewR\x05views\"F\n" +
+	"\x05views\x18< \x03(\v2\x10.catalog.v1.ViewR\x05views\x12*\n" +
+	"\x05types\x18F \x03(\v2\x14.catalog.v1.EnumTypeR\x05types\"F\n" +
 	"\x0eGetUserRequest\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x1b\n" +
 	"\tauth_data\x18\x02 \x03(\tR\bauthData\"\x8b\x01\n" +
@@ -12795,7 +13518,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\tROLE_USER\x10\x02\x12\x10\n" +
 	"\fROLE_SERVICE\x10\x03\x12\f\n" +
 	"\bROLE_DBA\x10\x04\x12\x0f\n" +
-	"\vROLE_SYSTEM\x10\x05*\x99\x03\n" +
+	"\vROLE_SYSTEM\x10\x05*\xc2\x03\n" +
 	"\bTypeKind\x12\x19\n" +
 	"\x15TYPE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11TYPE_KIND_BOOLEAN\x10\x01\x12\x17\n" +
@@ -12815,7 +13538,9 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x0eTYPE_KIND_TIME\x10\x0e\x12\x12\n" +
 	"\x0eTYPE_KIND_UUID\x10\x0f\x12\x17\n" +
 	"\x13TYPE_KIND_EMBEDDING\x10\x10\x12\x12\n" +
-	"\x0eTYPE_KIND_FILE\x10\x11*\xe4\x01\n" +
+	"\x0eTYPE_KIND_FILE\x10\x11\x12\x13\n" +
+	"\x0fTYPE_KIND_ARRAY\x10\x12\x12\x12\n" +
+	"\x0eTYPE_KIND_ENUM\x10\x13*\x9c\x02\n" +
 	"\vDefaultKind\x12\x1c\n" +
 	"\x18DEFAULT_KIND_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14DEFAULT_KIND_LITERAL\x10\x01\x12\x14\n" +
@@ -12824,7 +13549,9 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\x14DEFAULT_KIND_UUID_V7\x10\x04\x12\x15\n" +
 	"\x11DEFAULT_KIND_ULID\x10\x05\x12\x1d\n" +
 	"\x19DEFAULT_KIND_CURRENT_USER\x10\x06\x12\x18\n" +
-	"\x14DEFAULT_KIND_UUID_V4\x10\a*\x96\x01\n" +
+	"\x14DEFAULT_KIND_UUID_V4\x10\a\x12\x1b\n" +
+	"\x17DEFAULT_KIND_EXPRESSION\x10\b\x12\x19\n" +
+	"\x15DEFAULT_KIND_VOLATILE\x10\t*\x96\x01\n" +
 	"\tTableKind\x12\x1a\n" +
 	"\x16TABLE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fTABLE_KIND_USER\x10\x01\x12\x15\n" +
@@ -12914,7 +13641,7 @@ func file_catalog_v1_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_catalog_v1_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_catalog_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 130)
+var file_catalog_v1_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 137)
 var file_catalog_v1_catalog_proto_goTypes = []any{
 	(Role)(0),                         // 0: catalog.v1.Role
 	(TypeKind)(0),                     // 1: catalog.v1.TypeKind
@@ -12931,354 +13658,377 @@ var file_catalog_v1_catalog_proto_goTypes = []any{
 	(ReplicaState)(0),                 // 12: catalog.v1.ReplicaState
 	(*Identity)(nil),                  // 13: catalog.v1.Identity
 	(*Type)(nil),                      // 14: catalog.v1.Type
-	(*Default)(nil),                   // 15: catalog.v1.Default
-	(*Column)(nil),                    // 16: catalog.v1.Column
-	(*Table)(nil),                     // 17: catalog.v1.Table
-	(*Check)(nil),                     // 18: catalog.v1.Check
-	(*Policy)(nil),                    // 19: catalog.v1.Policy
-	(*Index)(nil),                     // 20: catalog.v1.Index
-	(*IndexColumn)(nil),               // 21: catalog.v1.IndexColumn
-	(*TableOptions)(nil),              // 22: catalog.v1.TableOptions
-	(*Topic)(nil),                     // 23: catalog.v1.Topic
-	(*TopicGrants)(nil),               // 24: catalog.v1.TopicGrants
-	(*TopicPause)(nil),                // 25: catalog.v1.TopicPause
-	(*TopicSource)(nil),               // 26: catalog.v1.TopicSource
-	(*View)(nil),                      // 27: catalog.v1.View
-	(*ViewSource)(nil),                // 28: catalog.v1.ViewSource
-	(*Namespace)(nil),                 // 29: catalog.v1.Namespace
-	(*User)(nil),                      // 30: catalog.v1.User
-	(*LoginSession)(nil),              // 31: catalog.v1.LoginSession
-	(*RefreshToken)(nil),              // 32: catalog.v1.RefreshToken
-	(*ApiKey)(nil),                    // 33: catalog.v1.ApiKey
-	(*Job)(nil),                       // 34: catalog.v1.Job
-	(*JobProgress)(nil),               // 35: catalog.v1.JobProgress
-	(*ApplyRequest)(nil),              // 36: catalog.v1.ApplyRequest
-	(*Command)(nil),                   // 37: catalog.v1.Command
-	(*CreateTopic)(nil),               // 38: catalog.v1.CreateTopic
-	(*AlterTopic)(nil),                // 39: catalog.v1.AlterTopic
-	(*TopicRetention)(nil),            // 40: catalog.v1.TopicRetention
-	(*CreateView)(nil),                // 41: catalog.v1.CreateView
-	(*AlterView)(nil),                 // 42: catalog.v1.AlterView
-	(*DropView)(nil),                  // 43: catalog.v1.DropView
-	(*DropTopic)(nil),                 // 44: catalog.v1.DropTopic
-	(*WriteAudit)(nil),                // 45: catalog.v1.WriteAudit
-	(*Audit)(nil),                     // 46: catalog.v1.Audit
-	(*AuditRecord)(nil),               // 47: catalog.v1.AuditRecord
-	(*AuditEntry)(nil),                // 48: catalog.v1.AuditEntry
-	(*ListAuditRequest)(nil),          // 49: catalog.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),         // 50: catalog.v1.ListAuditResponse
-	(*Define)(nil),                    // 51: catalog.v1.Define
-	(*PreviewRequest)(nil),            // 52: catalog.v1.PreviewRequest
-	(*PreviewResponse)(nil),           // 53: catalog.v1.PreviewResponse
-	(*DestroyUserKey)(nil),            // 54: catalog.v1.DestroyUserKey
-	(*SetClusterKey)(nil),             // 55: catalog.v1.SetClusterKey
-	(*ClusterKey)(nil),                // 56: catalog.v1.ClusterKey
-	(*RecordBackup)(nil),              // 57: catalog.v1.RecordBackup
-	(*Backup)(nil),                    // 58: catalog.v1.Backup
-	(*RestoreTable)(nil),              // 59: catalog.v1.RestoreTable
-	(*RestoreVersions)(nil),           // 60: catalog.v1.RestoreVersions
-	(*RestoreTopic)(nil),              // 61: catalog.v1.RestoreTopic
-	(*FinishRestore)(nil),             // 62: catalog.v1.FinishRestore
-	(*AbandonRestore)(nil),            // 63: catalog.v1.AbandonRestore
-	(*RestoreAccounts)(nil),           // 64: catalog.v1.RestoreAccounts
-	(*CreateUserKeys)(nil),            // 65: catalog.v1.CreateUserKeys
-	(*UserKey)(nil),                   // 66: catalog.v1.UserKey
-	(*UseFormat)(nil),                 // 67: catalog.v1.UseFormat
-	(*RegisterNode)(nil),              // 68: catalog.v1.RegisterNode
-	(*SetNodeStatus)(nil),             // 69: catalog.v1.SetNodeStatus
-	(*RemoveNode)(nil),                // 70: catalog.v1.RemoveNode
-	(*SetReplica)(nil),                // 71: catalog.v1.SetReplica
-	(*RemoveReplica)(nil),             // 72: catalog.v1.RemoveReplica
-	(*Node)(nil),                      // 73: catalog.v1.Node
-	(*Replica)(nil),                   // 74: catalog.v1.Replica
-	(*Placement)(nil),                 // 75: catalog.v1.Placement
-	(*VerifyCatalog)(nil),             // 76: catalog.v1.VerifyCatalog
-	(*CreateNamespace)(nil),           // 77: catalog.v1.CreateNamespace
-	(*AlterNamespace)(nil),            // 78: catalog.v1.AlterNamespace
-	(*DropNamespace)(nil),             // 79: catalog.v1.DropNamespace
-	(*CreateTable)(nil),               // 80: catalog.v1.CreateTable
-	(*AlterTable)(nil),                // 81: catalog.v1.AlterTable
-	(*AlterPolicy)(nil),               // 82: catalog.v1.AlterPolicy
-	(*RenameIndex)(nil),               // 83: catalog.v1.RenameIndex
-	(*RenameTable)(nil),               // 84: catalog.v1.RenameTable
-	(*Storage)(nil),                   // 85: catalog.v1.Storage
-	(*CreateStorage)(nil),             // 86: catalog.v1.CreateStorage
-	(*AlterStorage)(nil),              // 87: catalog.v1.AlterStorage
-	(*DropStorage)(nil),               // 88: catalog.v1.DropStorage
-	(*CheckStorageRequest)(nil),       // 89: catalog.v1.CheckStorageRequest
-	(*CheckStorageResponse)(nil),      // 90: catalog.v1.CheckStorageResponse
-	(*RenameColumn)(nil),              // 91: catalog.v1.RenameColumn
-	(*ModifyColumn)(nil),              // 92: catalog.v1.ModifyColumn
-	(*SetNotNull)(nil),                // 93: catalog.v1.SetNotNull
-	(*SetDefault)(nil),                // 94: catalog.v1.SetDefault
-	(*DropTable)(nil),                 // 95: catalog.v1.DropTable
-	(*CreateUser)(nil),                // 96: catalog.v1.CreateUser
-	(*AlterUser)(nil),                 // 97: catalog.v1.AlterUser
-	(*SetApiKey)(nil),                 // 98: catalog.v1.SetApiKey
-	(*BindLogin)(nil),                 // 99: catalog.v1.BindLogin
-	(*UseRefreshToken)(nil),           // 100: catalog.v1.UseRefreshToken
-	(*GatewaySecret)(nil),             // 101: catalog.v1.GatewaySecret
-	(*SetGatewaySecret)(nil),          // 102: catalog.v1.SetGatewaySecret
-	(*GetGatewaySecretRequest)(nil),   // 103: catalog.v1.GetGatewaySecretRequest
-	(*GetGatewaySecretResponse)(nil),  // 104: catalog.v1.GetGatewaySecretResponse
-	(*DropUser)(nil),                  // 105: catalog.v1.DropUser
-	(*RestoreUser)(nil),               // 106: catalog.v1.RestoreUser
-	(*RecordLogin)(nil),               // 107: catalog.v1.RecordLogin
-	(*TablePurged)(nil),               // 108: catalog.v1.TablePurged
-	(*RevokeTokens)(nil),              // 109: catalog.v1.RevokeTokens
-	(*InitCluster)(nil),               // 110: catalog.v1.InitCluster
-	(*CreateJob)(nil),                 // 111: catalog.v1.CreateJob
-	(*UpdateJob)(nil),                 // 112: catalog.v1.UpdateJob
-	(*BeginErase)(nil),                // 113: catalog.v1.BeginErase
-	(*UpdateErasure)(nil),             // 114: catalog.v1.UpdateErasure
-	(*FinishErase)(nil),               // 115: catalog.v1.FinishErase
-	(*DisownUser)(nil),                // 116: catalog.v1.DisownUser
-	(*Erasure)(nil),                   // 117: catalog.v1.Erasure
-	(*KeptFiles)(nil),                 // 118: catalog.v1.KeptFiles
-	(*ErasureSurvey)(nil),             // 119: catalog.v1.ErasureSurvey
-	(*ErasedTable)(nil),               // 120: catalog.v1.ErasedTable
-	(*ErasedFile)(nil),                // 121: catalog.v1.ErasedFile
-	(*ErasedNode)(nil),                // 122: catalog.v1.ErasedNode
-	(*ErasedBackup)(nil),              // 123: catalog.v1.ErasedBackup
-	(*ListErasuresRequest)(nil),       // 124: catalog.v1.ListErasuresRequest
-	(*ListErasuresResponse)(nil),      // 125: catalog.v1.ListErasuresResponse
-	(*ApplyResponse)(nil),             // 126: catalog.v1.ApplyResponse
-	(*WatchRequest)(nil),              // 127: catalog.v1.WatchRequest
-	(*WatchResponse)(nil),             // 128: catalog.v1.WatchResponse
-	(*Alive)(nil),                     // 129: catalog.v1.Alive
-	(*Snapshot)(nil),                  // 130: catalog.v1.Snapshot
-	(*GetUserRequest)(nil),            // 131: catalog.v1.GetUserRequest
-	(*GetUserResponse)(nil),           // 132: catalog.v1.GetUserResponse
-	(*ListUsersRequest)(nil),          // 133: catalog.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),         // 134: catalog.v1.ListUsersResponse
-	(*ListJobsRequest)(nil),           // 135: catalog.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),          // 136: catalog.v1.ListJobsResponse
-	(*ListTableVersionsRequest)(nil),  // 137: catalog.v1.ListTableVersionsRequest
-	(*ListTableVersionsResponse)(nil), // 138: catalog.v1.ListTableVersionsResponse
-	(*ListUserKeysRequest)(nil),       // 139: catalog.v1.ListUserKeysRequest
-	(*ListUserKeysResponse)(nil),      // 140: catalog.v1.ListUserKeysResponse
-	(*ListBackupsRequest)(nil),        // 141: catalog.v1.ListBackupsRequest
-	(*ListBackupsResponse)(nil),       // 142: catalog.v1.ListBackupsResponse
-	(*v1.Expr)(nil),                   // 143: expr.v1.Expr
+	(*EnumType)(nil),                  // 15: catalog.v1.EnumType
+	(*EnumLabel)(nil),                 // 16: catalog.v1.EnumLabel
+	(*Default)(nil),                   // 17: catalog.v1.Default
+	(*Column)(nil),                    // 18: catalog.v1.Column
+	(*Table)(nil),                     // 19: catalog.v1.Table
+	(*Check)(nil),                     // 20: catalog.v1.Check
+	(*Policy)(nil),                    // 21: catalog.v1.Policy
+	(*Index)(nil),                     // 22: catalog.v1.Index
+	(*IndexColumn)(nil),               // 23: catalog.v1.IndexColumn
+	(*TableOptions)(nil),              // 24: catalog.v1.TableOptions
+	(*Topic)(nil),                     // 25: catalog.v1.Topic
+	(*TopicGrants)(nil),               // 26: catalog.v1.TopicGrants
+	(*TopicPause)(nil),                // 27: catalog.v1.TopicPause
+	(*TopicSource)(nil),               // 28: catalog.v1.TopicSource
+	(*View)(nil),                      // 29: catalog.v1.View
+	(*ViewType)(nil),                  // 30: catalog.v1.ViewType
+	(*ViewSource)(nil),                // 31: catalog.v1.ViewSource
+	(*Namespace)(nil),                 // 32: catalog.v1.Namespace
+	(*User)(nil),                      // 33: catalog.v1.User
+	(*LoginSession)(nil),              // 34: catalog.v1.LoginSession
+	(*RefreshToken)(nil),              // 35: catalog.v1.RefreshToken
+	(*ApiKey)(nil),                    // 36: catalog.v1.ApiKey
+	(*Job)(nil),                       // 37: catalog.v1.Job
+	(*JobProgress)(nil),               // 38: catalog.v1.JobProgress
+	(*ApplyRequest)(nil),              // 39: catalog.v1.ApplyRequest
+	(*Command)(nil),                   // 40: catalog.v1.Command
+	(*CreateType)(nil),                // 41: catalog.v1.CreateType
+	(*AlterType)(nil),                 // 42: catalog.v1.AlterType
+	(*RenameLabel)(nil),               // 43: catalog.v1.RenameLabel
+	(*DropType)(nil),                  // 44: catalog.v1.DropType
+	(*CreateTopic)(nil),               // 45: catalog.v1.CreateTopic
+	(*AlterTopic)(nil),                // 46: catalog.v1.AlterTopic
+	(*TopicRetention)(nil),            // 47: catalog.v1.TopicRetention
+	(*CreateView)(nil),                // 48: catalog.v1.CreateView
+	(*AlterView)(nil),                 // 49: catalog.v1.AlterView
+	(*DropView)(nil),                  // 50: catalog.v1.DropView
+	(*DropTopic)(nil),                 // 51: catalog.v1.DropTopic
+	(*WriteAudit)(nil),                // 52: catalog.v1.WriteAudit
+	(*Audit)(nil),                     // 53: catalog.v1.Audit
+	(*AuditRecord)(nil),               // 54: catalog.v1.AuditRecord
+	(*AuditEntry)(nil),                // 55: catalog.v1.AuditEntry
+	(*ListAuditRequest)(nil),          // 56: catalog.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),         // 57: catalog.v1.ListAuditResponse
+	(*Define)(nil),                    // 58: catalog.v1.Define
+	(*PreviewRequest)(nil),            // 59: catalog.v1.PreviewRequest
+	(*PreviewResponse)(nil),           // 60: catalog.v1.PreviewResponse
+	(*DestroyUserKey)(nil),            // 61: catalog.v1.DestroyUserKey
+	(*SetClusterKey)(nil),             // 62: catalog.v1.SetClusterKey
+	(*ClusterKey)(nil),                // 63: catalog.v1.ClusterKey
+	(*RecordBackup)(nil),              // 64: catalog.v1.RecordBackup
+	(*Backup)(nil),                    // 65: catalog.v1.Backup
+	(*RestoreTable)(nil),              // 66: catalog.v1.RestoreTable
+	(*RestoreVersions)(nil),           // 67: catalog.v1.RestoreVersions
+	(*RestoreTopic)(nil),              // 68: catalog.v1.RestoreTopic
+	(*FinishRestore)(nil),             // 69: catalog.v1.FinishRestore
+	(*AbandonRestore)(nil),            // 70: catalog.v1.AbandonRestore
+	(*RestoreAccounts)(nil),           // 71: catalog.v1.RestoreAccounts
+	(*CreateUserKeys)(nil),            // 72: catalog.v1.CreateUserKeys
+	(*UserKey)(nil),                   // 73: catalog.v1.UserKey
+	(*UseFormat)(nil),                 // 74: catalog.v1.UseFormat
+	(*RegisterNode)(nil),              // 75: catalog.v1.RegisterNode
+	(*SetNodeStatus)(nil),             // 76: catalog.v1.SetNodeStatus
+	(*RemoveNode)(nil),                // 77: catalog.v1.RemoveNode
+	(*SetReplica)(nil),                // 78: catalog.v1.SetReplica
+	(*RemoveReplica)(nil),             // 79: catalog.v1.RemoveReplica
+	(*Node)(nil),                      // 80: catalog.v1.Node
+	(*Replica)(nil),                   // 81: catalog.v1.Replica
+	(*Placement)(nil),                 // 82: catalog.v1.Placement
+	(*VerifyCatalog)(nil),             // 83: catalog.v1.VerifyCatalog
+	(*CreateNamespace)(nil),           // 84: catalog.v1.CreateNamespace
+	(*AlterNamespace)(nil),            // 85: catalog.v1.AlterNamespace
+	(*DropNamespace)(nil),             // 86: catalog.v1.DropNamespace
+	(*CreateTable)(nil),               // 87: catalog.v1.CreateTable
+	(*AlterTable)(nil),                // 88: catalog.v1.AlterTable
+	(*AlterPolicy)(nil),               // 89: catalog.v1.AlterPolicy
+	(*RenameIndex)(nil),               // 90: catalog.v1.RenameIndex
+	(*RenameTable)(nil),               // 91: catalog.v1.RenameTable
+	(*Storage)(nil),                   // 92: catalog.v1.Storage
+	(*CreateStorage)(nil),             // 93: catalog.v1.CreateStorage
+	(*AlterStorage)(nil),              // 94: catalog.v1.AlterStorage
+	(*DropStorage)(nil),               // 95: catalog.v1.DropStorage
+	(*CheckStorageRequest)(nil),       // 96: catalog.v1.CheckStorageRequest
+	(*CheckStorageResponse)(nil),      // 97: catalog.v1.CheckStorageResponse
+	(*RenameColumn)(nil),              // 98: catalog.v1.RenameColumn
+	(*ModifyColumn)(nil),              // 99: catalog.v1.ModifyColumn
+	(*SetNotNull)(nil),                // 100: catalog.v1.SetNotNull
+	(*SetDefault)(nil),                // 101: catalog.v1.SetDefault
+	(*DropTable)(nil),                 // 102: catalog.v1.DropTable
+	(*CreateUser)(nil),                // 103: catalog.v1.CreateUser
+	(*AlterUser)(nil),                 // 104: catalog.v1.AlterUser
+	(*SetApiKey)(nil),                 // 105: catalog.v1.SetApiKey
+	(*BindLogin)(nil),                 // 106: catalog.v1.BindLogin
+	(*UseRefreshToken)(nil),           // 107: catalog.v1.UseRefreshToken
+	(*GatewaySecret)(nil),             // 108: catalog.v1.GatewaySecret
+	(*SetGatewaySecret)(nil),          // 109: catalog.v1.SetGatewaySecret
+	(*GetGatewaySecretRequest)(nil),   // 110: catalog.v1.GetGatewaySecretRequest
+	(*GetGatewaySecretResponse)(nil),  // 111: catalog.v1.GetGatewaySecretResponse
+	(*DropUser)(nil),                  // 112: catalog.v1.DropUser
+	(*RestoreUser)(nil),               // 113: catalog.v1.RestoreUser
+	(*RecordLogin)(nil),               // 114: catalog.v1.RecordLogin
+	(*TablePurged)(nil),               // 115: catalog.v1.TablePurged
+	(*RevokeTokens)(nil),              // 116: catalog.v1.RevokeTokens
+	(*InitCluster)(nil),               // 117: catalog.v1.InitCluster
+	(*CreateJob)(nil),                 // 118: catalog.v1.CreateJob
+	(*UpdateJob)(nil),                 // 119: catalog.v1.UpdateJob
+	(*BeginErase)(nil),                // 120: catalog.v1.BeginErase
+	(*UpdateErasure)(nil),             // 121: catalog.v1.UpdateErasure
+	(*FinishErase)(nil),               // 122: catalog.v1.FinishErase
+	(*DisownUser)(nil),                // 123: catalog.v1.DisownUser
+	(*Erasure)(nil),                   // 124: catalog.v1.Erasure
+	(*KeptFiles)(nil),                 // 125: catalog.v1.KeptFiles
+	(*ErasureSurvey)(nil),             // 126: catalog.v1.ErasureSurvey
+	(*ErasedTable)(nil),               // 127: catalog.v1.ErasedTable
+	(*ErasedFile)(nil),                // 128: catalog.v1.ErasedFile
+	(*ErasedNode)(nil),                // 129: catalog.v1.ErasedNode
+	(*ErasedBackup)(nil),              // 130: catalog.v1.ErasedBackup
+	(*ListErasuresRequest)(nil),       // 131: catalog.v1.ListErasuresRequest
+	(*ListErasuresResponse)(nil),      // 132: catalog.v1.ListErasuresResponse
+	(*ApplyResponse)(nil),             // 133: catalog.v1.ApplyResponse
+	(*WatchRequest)(nil),              // 134: catalog.v1.WatchRequest
+	(*WatchResponse)(nil),             // 135: catalog.v1.WatchResponse
+	(*Alive)(nil),                     // 136: catalog.v1.Alive
+	(*Snapshot)(nil),                  // 137: catalog.v1.Snapshot
+	(*GetUserRequest)(nil),            // 138: catalog.v1.GetUserRequest
+	(*GetUserResponse)(nil),           // 139: catalog.v1.GetUserResponse
+	(*ListUsersRequest)(nil),          // 140: catalog.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),         // 141: catalog.v1.ListUsersResponse
+	(*ListJobsRequest)(nil),           // 142: catalog.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),          // 143: catalog.v1.ListJobsResponse
+	(*ListTableVersionsRequest)(nil),  // 144: catalog.v1.ListTableVersionsRequest
+	(*ListTableVersionsResponse)(nil), // 145: catalog.v1.ListTableVersionsResponse
+	(*ListUserKeysRequest)(nil),       // 146: catalog.v1.ListUserKeysRequest
+	(*ListUserKeysResponse)(nil),      // 147: catalog.v1.ListUserKeysResponse
+	(*ListBackupsRequest)(nil),        // 148: catalog.v1.ListBackupsRequest
+	(*ListBackupsResponse)(nil),       // 149: catalog.v1.ListBackupsResponse
+	(*v1.Expr)(nil),                   // 150: expr.v1.Expr
 }
 var file_catalog_v1_catalog_proto_depIdxs = []int32{
 	0,   // 0: catalog.v1.Identity.role:type_name -> catalog.v1.Role
 	1,   // 1: catalog.v1.Type.kind:type_name -> catalog.v1.TypeKind
-	2,   // 2: catalog.v1.Default.kind:type_name -> catalog.v1.DefaultKind
-	14,  // 3: catalog.v1.Column.type:type_name -> catalog.v1.Type
-	15,  // 4: catalog.v1.Column.default:type_name -> catalog.v1.Default
-	14,  // 5: catalog.v1.Column.not_null_type:type_name -> catalog.v1.Type
-	2,   // 6: catalog.v1.Column.backfill:type_name -> catalog.v1.DefaultKind
-	3,   // 7: catalog.v1.Table.kind:type_name -> catalog.v1.TableKind
-	16,  // 8: catalog.v1.Table.columns:type_name -> catalog.v1.Column
-	4,   // 9: catalog.v1.Table.access_level:type_name -> catalog.v1.AccessLevel
-	22,  // 10: catalog.v1.Table.options:type_name -> catalog.v1.TableOptions
-	20,  // 11: catalog.v1.Table.indexes:type_name -> catalog.v1.Index
-	5,   // 12: catalog.v1.Table.row_security:type_name -> catalog.v1.RowSecurity
-	19,  // 13: catalog.v1.Table.policies:type_name -> catalog.v1.Policy
-	18,  // 14: catalog.v1.Table.checks:type_name -> catalog.v1.Check
-	143, // 15: catalog.v1.Check.filter:type_name -> expr.v1.Expr
-	6,   // 16: catalog.v1.Policy.command:type_name -> catalog.v1.PolicyCommand
-	21,  // 17: catalog.v1.Index.columns:type_name -> catalog.v1.IndexColumn
-	26,  // 18: catalog.v1.Topic.sources:type_name -> catalog.v1.TopicSource
-	25,  // 19: catalog.v1.Topic.pauses:type_name -> catalog.v1.TopicPause
-	24,  // 20: catalog.v1.Topic.grants:type_name -> catalog.v1.TopicGrants
-	7,   // 21: catalog.v1.TopicSource.operation:type_name -> catalog.v1.TopicOperation
-	8,   // 22: catalog.v1.TopicSource.payload:type_name -> catalog.v1.TopicPayload
-	143, // 23: catalog.v1.TopicSource.filter:type_name -> expr.v1.Expr
-	16,  // 24: catalog.v1.View.columns:type_name -> catalog.v1.Column
-	28,  // 25: catalog.v1.View.sources:type_name -> catalog.v1.ViewSource
-	0,   // 26: catalog.v1.User.role:type_name -> catalog.v1.Role
-	33,  // 27: catalog.v1.User.api_keys:type_name -> catalog.v1.ApiKey
-	31,  // 28: catalog.v1.User.sessions:type_name -> catalog.v1.LoginSession
-	32,  // 29: catalog.v1.LoginSession.tokens:type_name -> catalog.v1.RefreshToken
-	9,   // 30: catalog.v1.Job.status:type_name -> catalog.v1.JobStatus
-	35,  // 31: catalog.v1.Job.progress:type_name -> catalog.v1.JobProgress
-	37,  // 32: catalog.v1.ApplyRequest.command:type_name -> catalog.v1.Command
-	77,  // 33: catalog.v1.Command.create_namespace:type_name -> catalog.v1.CreateNamespace
-	79,  // 34: catalog.v1.Command.drop_namespace:type_name -> catalog.v1.DropNamespace
-	80,  // 35: catalog.v1.Command.create_table:type_name -> catalog.v1.CreateTable
-	95,  // 36: catalog.v1.Command.drop_table:type_name -> catalog.v1.DropTable
-	96,  // 37: catalog.v1.Command.create_user:type_name -> catalog.v1.CreateUser
-	97,  // 38: catalog.v1.Command.alter_user:type_name -> catalog.v1.AlterUser
-	105, // 39: catalog.v1.Command.drop_user:type_name -> catalog.v1.DropUser
-	106, // 40: catalog.v1.Command.restore_user:type_name -> catalog.v1.RestoreUser
-	107, // 41: catalog.v1.Command.record_login:type_name -> catalog.v1.RecordLogin
-	108, // 42: catalog.v1.Command.table_purged:type_name -> catalog.v1.TablePurged
-	109, // 43: catalog.v1.Command.revoke_tokens:type_name -> catalog.v1.RevokeTokens
-	110, // 44: catalog.v1.Command.init_cluster:type_name -> catalog.v1.InitCluster
-	68,  // 45: catalog.v1.Command.register_node:type_name -> catalog.v1.RegisterNode
-	69,  // 46: catalog.v1.Command.set_node_status:type_name -> catalog.v1.SetNodeStatus
-	70,  // 47: catalog.v1.Command.remove_node:type_name -> catalog.v1.RemoveNode
-	71,  // 48: catalog.v1.Command.set_replica:type_name -> catalog.v1.SetReplica
-	72,  // 49: catalog.v1.Command.remove_replica:type_name -> catalog.v1.RemoveReplica
-	76,  // 50: catalog.v1.Command.verify:type_name -> catalog.v1.VerifyCatalog
-	67,  // 51: catalog.v1.Command.use_format:type_name -> catalog.v1.UseFormat
-	111, // 52: catalog.v1.Command.create_job:type_name -> catalog.v1.CreateJob
-	112, // 53: catalog.v1.Command.update_job:type_name -> catalog.v1.UpdateJob
-	81,  // 54: catalog.v1.Command.alter_table:type_name -> catalog.v1.AlterTable
-	86,  // 55: catalog.v1.Command.create_storage:type_name -> catalog.v1.CreateStorage
-	87,  // 56: catalog.v1.Command.alter_storage:type_name -> catalog.v1.AlterStorage
-	88,  // 57: catalog.v1.Command.drop_storage:type_name -> catalog.v1.DropStorage
-	57,  // 58: catalog.v1.Command.record_backup:type_name -> catalog.v1.RecordBackup
-	59,  // 59: catalog.v1.Command.restore_table:type_name -> catalog.v1.RestoreTable
-	60,  // 60: catalog.v1.Command.restore_versions:type_name -> catalog.v1.RestoreVersions
-	62,  // 61: catalog.v1.Command.finish_restore:type_name -> catalog.v1.FinishRestore
-	63,  // 62: catalog.v1.Command.abandon_restore:type_name -> catalog.v1.AbandonRestore
-	64,  // 63: catalog.v1.Command.restore_accounts:type_name -> catalog.v1.RestoreAccounts
-	65,  // 64: catalog.v1.Command.create_user_keys:type_name -> catalog.v1.CreateUserKeys
-	54,  // 65: catalog.v1.Command.destroy_user_key:type_name -> catalog.v1.DestroyUserKey
-	55,  // 66: catalog.v1.Command.set_cluster_key:type_name -> catalog.v1.SetClusterKey
-	78,  // 67: catalog.v1.Command.alter_namespace:type_name -> catalog.v1.AlterNamespace
-	113, // 68: catalog.v1.Command.begin_erase:type_name -> catalog.v1.BeginErase
-	114, // 69: catalog.v1.Command.update_erasure:type_name -> catalog.v1.UpdateErasure
-	115, // 70: catalog.v1.Command.finish_erase:type_name -> catalog.v1.FinishErase
-	116, // 71: catalog.v1.Command.disown_user:type_name -> catalog.v1.DisownUser
-	99,  // 72: catalog.v1.Command.bind_login:type_name -> catalog.v1.BindLogin
-	51,  // 73: catalog.v1.Command.define:type_name -> catalog.v1.Define
-	98,  // 74: catalog.v1.Command.set_api_key:type_name -> catalog.v1.SetApiKey
-	100, // 75: catalog.v1.Command.use_refresh_token:type_name -> catalog.v1.UseRefreshToken
-	102, // 76: catalog.v1.Command.set_gateway_secret:type_name -> catalog.v1.SetGatewaySecret
-	45,  // 77: catalog.v1.Command.write_audit:type_name -> catalog.v1.WriteAudit
-	38,  // 78: catalog.v1.Command.create_topic:type_name -> catalog.v1.CreateTopic
-	39,  // 79: catalog.v1.Command.alter_topic:type_name -> catalog.v1.AlterTopic
-	44,  // 80: catalog.v1.Command.drop_topic:type_name -> catalog.v1.DropTopic
-	61,  // 81: catalog.v1.Command.restore_topic:type_name -> catalog.v1.RestoreTopic
-	41,  // 82: catalog.v1.Command.create_view:type_name -> catalog.v1.CreateView
-	42,  // 83: catalog.v1.Command.alter_view:type_name -> catalog.v1.AlterView
-	43,  // 84: catalog.v1.Command.drop_view:type_name -> catalog.v1.DropView
-	46,  // 85: catalog.v1.Command.audit:type_name -> catalog.v1.Audit
-	23,  // 86: catalog.v1.CreateTopic.topic:type_name -> catalog.v1.Topic
-	26,  // 87: catalog.v1.AlterTopic.add_source:type_name -> catalog.v1.TopicSource
-	26,  // 88: catalog.v1.AlterTopic.drop_source:type_name -> catalog.v1.TopicSource
-	40,  // 89: catalog.v1.AlterTopic.set_retention:type_name -> catalog.v1.TopicRetention
-	24,  // 90: catalog.v1.AlterTopic.grant:type_name -> catalog.v1.TopicGrants
-	24,  // 91: catalog.v1.AlterTopic.revoke:type_name -> catalog.v1.TopicGrants
-	27,  // 92: catalog.v1.CreateView.view:type_name -> catalog.v1.View
-	43,  // 93: catalog.v1.DropView.more:type_name -> catalog.v1.DropView
-	47,  // 94: catalog.v1.Audit.records:type_name -> catalog.v1.AuditRecord
-	10,  // 95: catalog.v1.AuditRecord.log:type_name -> catalog.v1.AuditLog
-	10,  // 96: catalog.v1.ListAuditRequest.log:type_name -> catalog.v1.AuditLog
-	48,  // 97: catalog.v1.ListAuditResponse.entries:type_name -> catalog.v1.AuditEntry
-	37,  // 98: catalog.v1.Define.commands:type_name -> catalog.v1.Command
-	51,  // 99: catalog.v1.PreviewRequest.define:type_name -> catalog.v1.Define
-	128, // 100: catalog.v1.PreviewResponse.events:type_name -> catalog.v1.WatchResponse
-	126, // 101: catalog.v1.PreviewResponse.last:type_name -> catalog.v1.ApplyResponse
-	56,  // 102: catalog.v1.SetClusterKey.key:type_name -> catalog.v1.ClusterKey
-	58,  // 103: catalog.v1.RecordBackup.backup:type_name -> catalog.v1.Backup
-	17,  // 104: catalog.v1.RestoreTable.table:type_name -> catalog.v1.Table
-	17,  // 105: catalog.v1.RestoreVersions.versions:type_name -> catalog.v1.Table
-	23,  // 106: catalog.v1.RestoreTopic.topic:type_name -> catalog.v1.Topic
-	29,  // 107: catalog.v1.FinishRestore.namespaces:type_name -> catalog.v1.Namespace
-	35,  // 108: catalog.v1.FinishRestore.progress:type_name -> catalog.v1.JobProgress
-	27,  // 109: catalog.v1.FinishRestore.views:type_name -> catalog.v1.View
-	30,  // 110: catalog.v1.RestoreAccounts.users:type_name -> catalog.v1.User
-	66,  // 111: catalog.v1.CreateUserKeys.keys:type_name -> catalog.v1.UserKey
-	73,  // 112: catalog.v1.RegisterNode.node:type_name -> catalog.v1.Node
-	11,  // 113: catalog.v1.SetNodeStatus.status:type_name -> catalog.v1.NodeStatus
-	74,  // 114: catalog.v1.SetReplica.replica:type_name -> catalog.v1.Replica
-	11,  // 115: catalog.v1.Node.status:type_name -> catalog.v1.NodeStatus
-	12,  // 116: catalog.v1.Replica.state:type_name -> catalog.v1.ReplicaState
-	74,  // 117: catalog.v1.Placement.replicas:type_name -> catalog.v1.Replica
-	17,  // 118: catalog.v1.CreateTable.table:type_name -> catalog.v1.Table
-	16,  // 119: catalog.v1.AlterTable.add_column:type_name -> catalog.v1.Column
-	91,  // 120: catalog.v1.AlterTable.rename_column:type_name -> catalog.v1.RenameColumn
-	92,  // 121: catalog.v1.AlterTable.modify_column:type_name -> catalog.v1.ModifyColumn
-	93,  // 122: catalog.v1.AlterTable.set_not_null:type_name -> catalog.v1.SetNotNull
-	94,  // 123: catalog.v1.AlterTable.set_default:type_name -> catalog.v1.SetDefault
-	4,   // 124: catalog.v1.AlterTable.set_access_level:type_name -> catalog.v1.AccessLevel
-	84,  // 125: catalog.v1.AlterTable.rename_table:type_name -> catalog.v1.RenameTable
-	20,  // 126: catalog.v1.AlterTable.create_index:type_name -> catalog.v1.Index
-	83,  // 127: catalog.v1.AlterTable.rename_index:type_name -> catalog.v1.RenameIndex
-	19,  // 128: catalog.v1.AlterTable.create_policy:type_name -> catalog.v1.Policy
-	82,  // 129: catalog.v1.AlterTable.alter_policy:type_name -> catalog.v1.AlterPolicy
-	5,   // 130: catalog.v1.AlterTable.row_security:type_name -> catalog.v1.RowSecurity
-	18,  // 131: catalog.v1.AlterTable.add_check:type_name -> catalog.v1.Check
-	81,  // 132: catalog.v1.AlterTable.more:type_name -> catalog.v1.AlterTable
-	85,  // 133: catalog.v1.CreateStorage.storage:type_name -> catalog.v1.Storage
-	18,  // 134: catalog.v1.RenameColumn.checks:type_name -> catalog.v1.Check
-	14,  // 135: catalog.v1.ModifyColumn.type:type_name -> catalog.v1.Type
-	15,  // 136: catalog.v1.SetDefault.default:type_name -> catalog.v1.Default
-	30,  // 137: catalog.v1.CreateUser.user:type_name -> catalog.v1.User
-	0,   // 138: catalog.v1.AlterUser.role:type_name -> catalog.v1.Role
-	33,  // 139: catalog.v1.SetApiKey.create:type_name -> catalog.v1.ApiKey
-	101, // 140: catalog.v1.GetGatewaySecretResponse.secret:type_name -> catalog.v1.GatewaySecret
-	73,  // 141: catalog.v1.InitCluster.node:type_name -> catalog.v1.Node
-	34,  // 142: catalog.v1.CreateJob.job:type_name -> catalog.v1.Job
-	9,   // 143: catalog.v1.UpdateJob.status:type_name -> catalog.v1.JobStatus
-	35,  // 144: catalog.v1.UpdateJob.progress:type_name -> catalog.v1.JobProgress
-	34,  // 145: catalog.v1.BeginErase.job:type_name -> catalog.v1.Job
-	119, // 146: catalog.v1.UpdateErasure.survey:type_name -> catalog.v1.ErasureSurvey
-	122, // 147: catalog.v1.UpdateErasure.nodes:type_name -> catalog.v1.ErasedNode
-	123, // 148: catalog.v1.UpdateErasure.backups:type_name -> catalog.v1.ErasedBackup
-	118, // 149: catalog.v1.UpdateErasure.kept:type_name -> catalog.v1.KeptFiles
-	119, // 150: catalog.v1.Erasure.survey:type_name -> catalog.v1.ErasureSurvey
-	122, // 151: catalog.v1.Erasure.nodes:type_name -> catalog.v1.ErasedNode
-	123, // 152: catalog.v1.Erasure.backups:type_name -> catalog.v1.ErasedBackup
-	118, // 153: catalog.v1.Erasure.kept:type_name -> catalog.v1.KeptFiles
-	120, // 154: catalog.v1.ErasureSurvey.tables:type_name -> catalog.v1.ErasedTable
-	121, // 155: catalog.v1.ErasureSurvey.files:type_name -> catalog.v1.ErasedFile
-	117, // 156: catalog.v1.ListErasuresResponse.erasures:type_name -> catalog.v1.Erasure
-	17,  // 157: catalog.v1.ApplyResponse.table:type_name -> catalog.v1.Table
-	30,  // 158: catalog.v1.ApplyResponse.user:type_name -> catalog.v1.User
-	34,  // 159: catalog.v1.ApplyResponse.job:type_name -> catalog.v1.Job
-	85,  // 160: catalog.v1.ApplyResponse.storage:type_name -> catalog.v1.Storage
-	66,  // 161: catalog.v1.ApplyResponse.user_keys:type_name -> catalog.v1.UserKey
-	23,  // 162: catalog.v1.ApplyResponse.topic:type_name -> catalog.v1.Topic
-	27,  // 163: catalog.v1.ApplyResponse.view:type_name -> catalog.v1.View
-	130, // 164: catalog.v1.WatchResponse.snapshot:type_name -> catalog.v1.Snapshot
-	29,  // 165: catalog.v1.WatchResponse.namespace_created:type_name -> catalog.v1.Namespace
-	17,  // 166: catalog.v1.WatchResponse.table_changed:type_name -> catalog.v1.Table
-	73,  // 167: catalog.v1.WatchResponse.node_changed:type_name -> catalog.v1.Node
-	75,  // 168: catalog.v1.WatchResponse.placement_changed:type_name -> catalog.v1.Placement
-	129, // 169: catalog.v1.WatchResponse.alive:type_name -> catalog.v1.Alive
-	85,  // 170: catalog.v1.WatchResponse.storage_changed:type_name -> catalog.v1.Storage
-	23,  // 171: catalog.v1.WatchResponse.topic_changed:type_name -> catalog.v1.Topic
-	27,  // 172: catalog.v1.WatchResponse.view_changed:type_name -> catalog.v1.View
-	29,  // 173: catalog.v1.Snapshot.namespaces:type_name -> catalog.v1.Namespace
-	17,  // 174: catalog.v1.Snapshot.tables:type_name -> catalog.v1.Table
-	73,  // 175: catalog.v1.Snapshot.nodes:type_name -> catalog.v1.Node
-	75,  // 176: catalog.v1.Snapshot.placements:type_name -> catalog.v1.Placement
-	85,  // 177: catalog.v1.Snapshot.storages:type_name -> catalog.v1.Storage
-	23,  // 178: catalog.v1.Snapshot.topics:type_name -> catalog.v1.Topic
-	27,  // 179: catalog.v1.Snapshot.views:type_name -> catalog.v1.View
-	30,  // 180: catalog.v1.GetUserResponse.user:type_name -> catalog.v1.User
-	30,  // 181: catalog.v1.ListUsersResponse.users:type_name -> catalog.v1.User
-	34,  // 182: catalog.v1.ListJobsResponse.jobs:type_name -> catalog.v1.Job
-	17,  // 183: catalog.v1.ListTableVersionsResponse.tables:type_name -> catalog.v1.Table
-	66,  // 184: catalog.v1.ListUserKeysResponse.keys:type_name -> catalog.v1.UserKey
-	58,  // 185: catalog.v1.ListBackupsResponse.backups:type_name -> catalog.v1.Backup
-	36,  // 186: catalog.v1.CatalogService.Apply:input_type -> catalog.v1.ApplyRequest
-	127, // 187: catalog.v1.CatalogService.Watch:input_type -> catalog.v1.WatchRequest
-	131, // 188: catalog.v1.CatalogService.GetUser:input_type -> catalog.v1.GetUserRequest
-	133, // 189: catalog.v1.CatalogService.ListUsers:input_type -> catalog.v1.ListUsersRequest
-	135, // 190: catalog.v1.CatalogService.ListJobs:input_type -> catalog.v1.ListJobsRequest
-	137, // 191: catalog.v1.CatalogService.ListTableVersions:input_type -> catalog.v1.ListTableVersionsRequest
-	124, // 192: catalog.v1.CatalogService.ListErasures:input_type -> catalog.v1.ListErasuresRequest
-	89,  // 193: catalog.v1.CatalogService.CheckStorage:input_type -> catalog.v1.CheckStorageRequest
-	139, // 194: catalog.v1.CatalogService.ListUserKeys:input_type -> catalog.v1.ListUserKeysRequest
-	141, // 195: catalog.v1.CatalogService.ListBackups:input_type -> catalog.v1.ListBackupsRequest
-	52,  // 196: catalog.v1.CatalogService.Preview:input_type -> catalog.v1.PreviewRequest
-	49,  // 197: catalog.v1.CatalogService.ListAudit:input_type -> catalog.v1.ListAuditRequest
-	103, // 198: catalog.v1.CatalogService.GetGatewaySecret:input_type -> catalog.v1.GetGatewaySecretRequest
-	126, // 199: catalog.v1.CatalogService.Apply:output_type -> catalog.v1.ApplyResponse
-	128, // 200: catalog.v1.CatalogService.Watch:output_type -> catalog.v1.WatchResponse
-	132, // 201: catalog.v1.CatalogService.GetUser:output_type -> catalog.v1.GetUserResponse
-	134, // 202: catalog.v1.CatalogService.ListUsers:output_type -> catalog.v1.ListUsersResponse
-	136, // 203: catalog.v1.CatalogService.ListJobs:output_type -> catalog.v1.ListJobsResponse
-	138, // 204: catalog.v1.CatalogService.ListTableVersions:output_type -> catalog.v1.ListTableVersionsResponse
-	125, // 205: catalog.v1.CatalogService.ListErasures:output_type -> catalog.v1.ListErasuresResponse
-	90,  // 206: catalog.v1.CatalogService.CheckStorage:output_type -> catalog.v1.CheckStorageResponse
-	140, // 207: catalog.v1.CatalogService.ListUserKeys:output_type -> catalog.v1.ListUserKeysResponse
-	142, // 208: catalog.v1.CatalogService.ListBackups:output_type -> catalog.v1.ListBackupsResponse
-	53,  // 209: catalog.v1.CatalogService.Preview:output_type -> catalog.v1.PreviewResponse
-	50,  // 210: catalog.v1.CatalogService.ListAudit:output_type -> catalog.v1.ListAuditResponse
-	104, // 211: catalog.v1.CatalogService.GetGatewaySecret:output_type -> catalog.v1.GetGatewaySecretResponse
-	199, // [199:212] is the sub-list for method output_type
-	186, // [186:199] is the sub-list for method input_type
-	186, // [186:186] is the sub-list for extension type_name
-	186, // [186:186] is the sub-list for extension extendee
-	0,   // [0:186] is the sub-list for field type_name
+	1,   // 2: catalog.v1.Type.element:type_name -> catalog.v1.TypeKind
+	15,  // 3: catalog.v1.Type.enum_type:type_name -> catalog.v1.EnumType
+	16,  // 4: catalog.v1.EnumType.labels:type_name -> catalog.v1.EnumLabel
+	2,   // 5: catalog.v1.Default.kind:type_name -> catalog.v1.DefaultKind
+	150, // 6: catalog.v1.Default.expression:type_name -> expr.v1.Expr
+	14,  // 7: catalog.v1.Column.type:type_name -> catalog.v1.Type
+	17,  // 8: catalog.v1.Column.default:type_name -> catalog.v1.Default
+	14,  // 9: catalog.v1.Column.not_null_type:type_name -> catalog.v1.Type
+	2,   // 10: catalog.v1.Column.backfill:type_name -> catalog.v1.DefaultKind
+	150, // 11: catalog.v1.Column.backfill_expression:type_name -> expr.v1.Expr
+	3,   // 12: catalog.v1.Table.kind:type_name -> catalog.v1.TableKind
+	18,  // 13: catalog.v1.Table.columns:type_name -> catalog.v1.Column
+	4,   // 14: catalog.v1.Table.access_level:type_name -> catalog.v1.AccessLevel
+	24,  // 15: catalog.v1.Table.options:type_name -> catalog.v1.TableOptions
+	22,  // 16: catalog.v1.Table.indexes:type_name -> catalog.v1.Index
+	5,   // 17: catalog.v1.Table.row_security:type_name -> catalog.v1.RowSecurity
+	21,  // 18: catalog.v1.Table.policies:type_name -> catalog.v1.Policy
+	20,  // 19: catalog.v1.Table.checks:type_name -> catalog.v1.Check
+	150, // 20: catalog.v1.Check.filter:type_name -> expr.v1.Expr
+	6,   // 21: catalog.v1.Policy.command:type_name -> catalog.v1.PolicyCommand
+	23,  // 22: catalog.v1.Index.columns:type_name -> catalog.v1.IndexColumn
+	28,  // 23: catalog.v1.Topic.sources:type_name -> catalog.v1.TopicSource
+	27,  // 24: catalog.v1.Topic.pauses:type_name -> catalog.v1.TopicPause
+	26,  // 25: catalog.v1.Topic.grants:type_name -> catalog.v1.TopicGrants
+	7,   // 26: catalog.v1.TopicSource.operation:type_name -> catalog.v1.TopicOperation
+	8,   // 27: catalog.v1.TopicSource.payload:type_name -> catalog.v1.TopicPayload
+	150, // 28: catalog.v1.TopicSource.filter:type_name -> expr.v1.Expr
+	18,  // 29: catalog.v1.View.columns:type_name -> catalog.v1.Column
+	31,  // 30: catalog.v1.View.sources:type_name -> catalog.v1.ViewSource
+	30,  // 31: catalog.v1.View.types:type_name -> catalog.v1.ViewType
+	0,   // 32: catalog.v1.User.role:type_name -> catalog.v1.Role
+	36,  // 33: catalog.v1.User.api_keys:type_name -> catalog.v1.ApiKey
+	34,  // 34: catalog.v1.User.sessions:type_name -> catalog.v1.LoginSession
+	35,  // 35: catalog.v1.LoginSession.tokens:type_name -> catalog.v1.RefreshToken
+	9,   // 36: catalog.v1.Job.status:type_name -> catalog.v1.JobStatus
+	38,  // 37: catalog.v1.Job.progress:type_name -> catalog.v1.JobProgress
+	40,  // 38: catalog.v1.ApplyRequest.command:type_name -> catalog.v1.Command
+	84,  // 39: catalog.v1.Command.create_namespace:type_name -> catalog.v1.CreateNamespace
+	86,  // 40: catalog.v1.Command.drop_namespace:type_name -> catalog.v1.DropNamespace
+	87,  // 41: catalog.v1.Command.create_table:type_name -> catalog.v1.CreateTable
+	102, // 42: catalog.v1.Command.drop_table:type_name -> catalog.v1.DropTable
+	103, // 43: catalog.v1.Command.create_user:type_name -> catalog.v1.CreateUser
+	104, // 44: catalog.v1.Command.alter_user:type_name -> catalog.v1.AlterUser
+	112, // 45: catalog.v1.Command.drop_user:type_name -> catalog.v1.DropUser
+	113, // 46: catalog.v1.Command.restore_user:type_name -> catalog.v1.RestoreUser
+	114, // 47: catalog.v1.Command.record_login:type_name -> catalog.v1.RecordLogin
+	115, // 48: catalog.v1.Command.table_purged:type_name -> catalog.v1.TablePurged
+	116, // 49: catalog.v1.Command.revoke_tokens:type_name -> catalog.v1.RevokeTokens
+	117, // 50: catalog.v1.Command.init_cluster:type_name -> catalog.v1.InitCluster
+	75,  // 51: catalog.v1.Command.register_node:type_name -> catalog.v1.RegisterNode
+	76,  // 52: catalog.v1.Command.set_node_status:type_name -> catalog.v1.SetNodeStatus
+	77,  // 53: catalog.v1.Command.remove_node:type_name -> catalog.v1.RemoveNode
+	78,  // 54: catalog.v1.Command.set_replica:type_name -> catalog.v1.SetReplica
+	79,  // 55: catalog.v1.Command.remove_replica:type_name -> catalog.v1.RemoveReplica
+	83,  // 56: catalog.v1.Command.verify:type_name -> catalog.v1.VerifyCatalog
+	74,  // 57: catalog.v1.Command.use_format:type_name -> catalog.v1.UseFormat
+	118, // 58: catalog.v1.Command.create_job:type_name -> catalog.v1.CreateJob
+	119, // 59: catalog.v1.Command.update_job:type_name -> catalog.v1.UpdateJob
+	88,  // 60: catalog.v1.Command.alter_table:type_name -> catalog.v1.AlterTable
+	93,  // 61: catalog.v1.Command.create_storage:type_name -> catalog.v1.CreateStorage
+	94,  // 62: catalog.v1.Command.alter_storage:type_name -> catalog.v1.AlterStorage
+	95,  // 63: catalog.v1.Command.drop_storage:type_name -> catalog.v1.DropStorage
+	64,  // 64: catalog.v1.Command.record_backup:type_name -> catalog.v1.RecordBackup
+	66,  // 65: catalog.v1.Command.restore_table:type_name -> catalog.v1.RestoreTable
+	67,  // 66: catalog.v1.Command.restore_versions:type_name -> catalog.v1.RestoreVersions
+	69,  // 67: catalog.v1.Command.finish_restore:type_name -> catalog.v1.FinishRestore
+	70,  // 68: catalog.v1.Command.abandon_restore:type_name -> catalog.v1.AbandonRestore
+	71,  // 69: catalog.v1.Command.restore_accounts:type_name -> catalog.v1.RestoreAccounts
+	72,  // 70: catalog.v1.Command.create_user_keys:type_name -> catalog.v1.CreateUserKeys
+	61,  // 71: catalog.v1.Command.destroy_user_key:type_name -> catalog.v1.DestroyUserKey
+	62,  // 72: catalog.v1.Command.set_cluster_key:type_name -> catalog.v1.SetClusterKey
+	85,  // 73: catalog.v1.Command.alter_namespace:type_name -> catalog.v1.AlterNamespace
+	120, // 74: catalog.v1.Command.begin_erase:type_name -> catalog.v1.BeginErase
+	121, // 75: catalog.v1.Command.update_erasure:type_name -> catalog.v1.UpdateErasure
+	122, // 76: catalog.v1.Command.finish_erase:type_name -> catalog.v1.FinishErase
+	123, // 77: catalog.v1.Command.disown_user:type_name -> catalog.v1.DisownUser
+	106, // 78: catalog.v1.Command.bind_login:type_name -> catalog.v1.BindLogin
+	58,  // 79: catalog.v1.Command.define:type_name -> catalog.v1.Define
+	105, // 80: catalog.v1.Command.set_api_key:type_name -> catalog.v1.SetApiKey
+	107, // 81: catalog.v1.Command.use_refresh_token:type_name -> catalog.v1.UseRefreshToken
+	109, // 82: catalog.v1.Command.set_gateway_secret:type_name -> catalog.v1.SetGatewaySecret
+	52,  // 83: catalog.v1.Command.write_audit:type_name -> catalog.v1.WriteAudit
+	45,  // 84: catalog.v1.Command.create_topic:type_name -> catalog.v1.CreateTopic
+	46,  // 85: catalog.v1.Command.alter_topic:type_name -> catalog.v1.AlterTopic
+	51,  // 86: catalog.v1.Command.drop_topic:type_name -> catalog.v1.DropTopic
+	68,  // 87: catalog.v1.Command.restore_topic:type_name -> catalog.v1.RestoreTopic
+	48,  // 88: catalog.v1.Command.create_view:type_name -> catalog.v1.CreateView
+	49,  // 89: catalog.v1.Command.alter_view:type_name -> catalog.v1.AlterView
+	50,  // 90: catalog.v1.Command.drop_view:type_name -> catalog.v1.DropView
+	41,  // 91: catalog.v1.Command.create_type:type_name -> catalog.v1.CreateType
+	42,  // 92: catalog.v1.Command.alter_type:type_name -> catalog.v1.AlterType
+	44,  // 93: catalog.v1.Command.drop_type:type_name -> catalog.v1.DropType
+	53,  // 94: catalog.v1.Command.audit:type_name -> catalog.v1.Audit
+	15,  // 95: catalog.v1.CreateType.type:type_name -> catalog.v1.EnumType
+	16,  // 96: catalog.v1.AlterType.add_label:type_name -> catalog.v1.EnumLabel
+	43,  // 97: catalog.v1.AlterType.rename_label:type_name -> catalog.v1.RenameLabel
+	15,  // 98: catalog.v1.DropType.types:type_name -> catalog.v1.EnumType
+	25,  // 99: catalog.v1.CreateTopic.topic:type_name -> catalog.v1.Topic
+	28,  // 100: catalog.v1.AlterTopic.add_source:type_name -> catalog.v1.TopicSource
+	28,  // 101: catalog.v1.AlterTopic.drop_source:type_name -> catalog.v1.TopicSource
+	47,  // 102: catalog.v1.AlterTopic.set_retention:type_name -> catalog.v1.TopicRetention
+	26,  // 103: catalog.v1.AlterTopic.grant:type_name -> catalog.v1.TopicGrants
+	26,  // 104: catalog.v1.AlterTopic.revoke:type_name -> catalog.v1.TopicGrants
+	29,  // 105: catalog.v1.CreateView.view:type_name -> catalog.v1.View
+	50,  // 106: catalog.v1.DropView.more:type_name -> catalog.v1.DropView
+	54,  // 107: catalog.v1.Audit.records:type_name -> catalog.v1.AuditRecord
+	10,  // 108: catalog.v1.AuditRecord.log:type_name -> catalog.v1.AuditLog
+	10,  // 109: catalog.v1.ListAuditRequest.log:type_name -> catalog.v1.AuditLog
+	55,  // 110: catalog.v1.ListAuditResponse.entries:type_name -> catalog.v1.AuditEntry
+	40,  // 111: catalog.v1.Define.commands:type_name -> catalog.v1.Command
+	58,  // 112: catalog.v1.PreviewRequest.define:type_name -> catalog.v1.Define
+	135, // 113: catalog.v1.PreviewResponse.events:type_name -> catalog.v1.WatchResponse
+	133, // 114: catalog.v1.PreviewResponse.last:type_name -> catalog.v1.ApplyResponse
+	63,  // 115: catalog.v1.SetClusterKey.key:type_name -> catalog.v1.ClusterKey
+	65,  // 116: catalog.v1.RecordBackup.backup:type_name -> catalog.v1.Backup
+	19,  // 117: catalog.v1.RestoreTable.table:type_name -> catalog.v1.Table
+	19,  // 118: catalog.v1.RestoreVersions.versions:type_name -> catalog.v1.Table
+	25,  // 119: catalog.v1.RestoreTopic.topic:type_name -> catalog.v1.Topic
+	32,  // 120: catalog.v1.FinishRestore.namespaces:type_name -> catalog.v1.Namespace
+	38,  // 121: catalog.v1.FinishRestore.progress:type_name -> catalog.v1.JobProgress
+	29,  // 122: catalog.v1.FinishRestore.views:type_name -> catalog.v1.View
+	15,  // 123: catalog.v1.FinishRestore.types:type_name -> catalog.v1.EnumType
+	33,  // 124: catalog.v1.RestoreAccounts.users:type_name -> catalog.v1.User
+	73,  // 125: catalog.v1.CreateUserKeys.keys:type_name -> catalog.v1.UserKey
+	80,  // 126: catalog.v1.RegisterNode.node:type_name -> catalog.v1.Node
+	11,  // 127: catalog.v1.SetNodeStatus.status:type_name -> catalog.v1.NodeStatus
+	81,  // 128: catalog.v1.SetReplica.replica:type_name -> catalog.v1.Replica
+	11,  // 129: catalog.v1.Node.status:type_name -> catalog.v1.NodeStatus
+	12,  // 130: catalog.v1.Replica.state:type_name -> catalog.v1.ReplicaState
+	81,  // 131: catalog.v1.Placement.replicas:type_name -> catalog.v1.Replica
+	19,  // 132: catalog.v1.CreateTable.table:type_name -> catalog.v1.Table
+	18,  // 133: catalog.v1.AlterTable.add_column:type_name -> catalog.v1.Column
+	98,  // 134: catalog.v1.AlterTable.rename_column:type_name -> catalog.v1.RenameColumn
+	99,  // 135: catalog.v1.AlterTable.modify_column:type_name -> catalog.v1.ModifyColumn
+	100, // 136: catalog.v1.AlterTable.set_not_null:type_name -> catalog.v1.SetNotNull
+	101, // 137: catalog.v1.AlterTable.set_default:type_name -> catalog.v1.SetDefault
+	4,   // 138: catalog.v1.AlterTable.set_access_level:type_name -> catalog.v1.AccessLevel
+	91,  // 139: catalog.v1.AlterTable.rename_table:type_name -> catalog.v1.RenameTable
+	22,  // 140: catalog.v1.AlterTable.create_index:type_name -> catalog.v1.Index
+	90,  // 141: catalog.v1.AlterTable.rename_index:type_name -> catalog.v1.RenameIndex
+	21,  // 142: catalog.v1.AlterTable.create_policy:type_name -> catalog.v1.Policy
+	89,  // 143: catalog.v1.AlterTable.alter_policy:type_name -> catalog.v1.AlterPolicy
+	5,   // 144: catalog.v1.AlterTable.row_security:type_name -> catalog.v1.RowSecurity
+	20,  // 145: catalog.v1.AlterTable.add_check:type_name -> catalog.v1.Check
+	88,  // 146: catalog.v1.AlterTable.more:type_name -> catalog.v1.AlterTable
+	92,  // 147: catalog.v1.CreateStorage.storage:type_name -> catalog.v1.Storage
+	20,  // 148: catalog.v1.RenameColumn.checks:type_name -> catalog.v1.Check
+	14,  // 149: catalog.v1.ModifyColumn.type:type_name -> catalog.v1.Type
+	17,  // 150: catalog.v1.SetDefault.default:type_name -> catalog.v1.Default
+	33,  // 151: catalog.v1.CreateUser.user:type_name -> catalog.v1.User
+	0,   // 152: catalog.v1.AlterUser.role:type_name -> catalog.v1.Role
+	36,  // 153: catalog.v1.SetApiKey.create:type_name -> catalog.v1.ApiKey
+	108, // 154: catalog.v1.GetGatewaySecretResponse.secret:type_name -> catalog.v1.GatewaySecret
+	80,  // 155: catalog.v1.InitCluster.node:type_name -> catalog.v1.Node
+	37,  // 156: catalog.v1.CreateJob.job:type_name -> catalog.v1.Job
+	9,   // 157: catalog.v1.UpdateJob.status:type_name -> catalog.v1.JobStatus
+	38,  // 158: catalog.v1.UpdateJob.progress:type_name -> catalog.v1.JobProgress
+	37,  // 159: catalog.v1.BeginErase.job:type_name -> catalog.v1.Job
+	126, // 160: catalog.v1.UpdateErasure.survey:type_name -> catalog.v1.ErasureSurvey
+	129, // 161: catalog.v1.UpdateErasure.nodes:type_name -> catalog.v1.ErasedNode
+	130, // 162: catalog.v1.UpdateErasure.backups:type_name -> catalog.v1.ErasedBackup
+	125, // 163: catalog.v1.UpdateErasure.kept:type_name -> catalog.v1.KeptFiles
+	126, // 164: catalog.v1.Erasure.survey:type_name -> catalog.v1.ErasureSurvey
+	129, // 165: catalog.v1.Erasure.nodes:type_name -> catalog.v1.ErasedNode
+	130, // 166: catalog.v1.Erasure.backups:type_name -> catalog.v1.ErasedBackup
+	125, // 167: catalog.v1.Erasure.kept:type_name -> catalog.v1.KeptFiles
+	127, // 168: catalog.v1.ErasureSurvey.tables:type_name -> catalog.v1.ErasedTable
+	128, // 169: catalog.v1.ErasureSurvey.files:type_name -> catalog.v1.ErasedFile
+	124, // 170: catalog.v1.ListErasuresResponse.erasures:type_name -> catalog.v1.Erasure
+	19,  // 171: catalog.v1.ApplyResponse.table:type_name -> catalog.v1.Table
+	33,  // 172: catalog.v1.ApplyResponse.user:type_name -> catalog.v1.User
+	37,  // 173: catalog.v1.ApplyResponse.job:type_name -> catalog.v1.Job
+	92,  // 174: catalog.v1.ApplyResponse.storage:type_name -> catalog.v1.Storage
+	73,  // 175: catalog.v1.ApplyResponse.user_keys:type_name -> catalog.v1.UserKey
+	25,  // 176: catalog.v1.ApplyResponse.topic:type_name -> catalog.v1.Topic
+	29,  // 177: catalog.v1.ApplyResponse.view:type_name -> catalog.v1.View
+	137, // 178: catalog.v1.WatchResponse.snapshot:type_name -> catalog.v1.Snapshot
+	32,  // 179: catalog.v1.WatchResponse.namespace_created:type_name -> catalog.v1.Namespace
+	19,  // 180: catalog.v1.WatchResponse.table_changed:type_name -> catalog.v1.Table
+	80,  // 181: catalog.v1.WatchResponse.node_changed:type_name -> catalog.v1.Node
+	82,  // 182: catalog.v1.WatchResponse.placement_changed:type_name -> catalog.v1.Placement
+	136, // 183: catalog.v1.WatchResponse.alive:type_name -> catalog.v1.Alive
+	92,  // 184: catalog.v1.WatchResponse.storage_changed:type_name -> catalog.v1.Storage
+	25,  // 185: catalog.v1.WatchResponse.topic_changed:type_name -> catalog.v1.Topic
+	29,  // 186: catalog.v1.WatchResponse.view_changed:type_name -> catalog.v1.View
+	15,  // 187: catalog.v1.WatchResponse.type_changed:type_name -> catalog.v1.EnumType
+	32,  // 188: catalog.v1.Snapshot.namespaces:type_name -> catalog.v1.Namespace
+	19,  // 189: catalog.v1.Snapshot.tables:type_name -> catalog.v1.Table
+	80,  // 190: catalog.v1.Snapshot.nodes:type_name -> catalog.v1.Node
+	82,  // 191: catalog.v1.Snapshot.placements:type_name -> catalog.v1.Placement
+	92,  // 192: catalog.v1.Snapshot.storages:type_name -> catalog.v1.Storage
+	25,  // 193: catalog.v1.Snapshot.topics:type_name -> catalog.v1.Topic
+	29,  // 194: catalog.v1.Snapshot.views:type_name -> catalog.v1.View
+	15,  // 195: catalog.v1.Snapshot.types:type_name -> catalog.v1.EnumType
+	33,  // 196: catalog.v1.GetUserResponse.user:type_name -> catalog.v1.User
+	33,  // 197: catalog.v1.ListUsersResponse.users:type_name -> catalog.v1.User
+	37,  // 198: catalog.v1.ListJobsResponse.jobs:type_name -> catalog.v1.Job
+	19,  // 199: catalog.v1.ListTableVersionsResponse.tables:type_name -> catalog.v1.Table
+	73,  // 200: catalog.v1.ListUserKeysResponse.keys:type_name -> catalog.v1.UserKey
+	65,  // 201: catalog.v1.ListBackupsResponse.backups:type_name -> catalog.v1.Backup
+	39,  // 202: catalog.v1.CatalogService.Apply:input_type -> catalog.v1.ApplyRequest
+	134, // 203: catalog.v1.CatalogService.Watch:input_type -> catalog.v1.WatchRequest
+	138, // 204: catalog.v1.CatalogService.GetUser:input_type -> catalog.v1.GetUserRequest
+	140, // 205: catalog.v1.CatalogService.ListUsers:input_type -> catalog.v1.ListUsersRequest
+	142, // 206: catalog.v1.CatalogService.ListJobs:input_type -> catalog.v1.ListJobsRequest
+	144, // 207: catalog.v1.CatalogService.ListTableVersions:input_type -> catalog.v1.ListTableVersionsRequest
+	131, // 208: catalog.v1.CatalogService.ListErasures:input_type -> catalog.v1.ListErasuresRequest
+	96,  // 209: catalog.v1.CatalogService.CheckStorage:input_type -> catalog.v1.CheckStorageRequest
+	146, // 210: catalog.v1.CatalogService.ListUserKeys:input_type -> catalog.v1.ListUserKeysRequest
+	148, // 211: catalog.v1.CatalogService.ListBackups:input_type -> catalog.v1.ListBackupsRequest
+	59,  // 212: catalog.v1.CatalogService.Preview:input_type -> catalog.v1.PreviewRequest
+	56,  // 213: catalog.v1.CatalogService.ListAudit:input_type -> catalog.v1.ListAuditRequest
+	110, // 214: catalog.v1.CatalogService.GetGatewaySecret:input_type -> catalog.v1.GetGatewaySecretRequest
+	133, // 215: catalog.v1.CatalogService.Apply:output_type -> catalog.v1.ApplyResponse
+	135, // 216: catalog.v1.CatalogService.Watch:output_type -> catalog.v1.WatchResponse
+	139, // 217: catalog.v1.CatalogService.GetUser:output_type -> catalog.v1.GetUserResponse
+	141, // 218: catalog.v1.CatalogService.ListUsers:output_type -> catalog.v1.ListUsersResponse
+	143, // 219: catalog.v1.CatalogService.ListJobs:output_type -> catalog.v1.ListJobsResponse
+	145, // 220: catalog.v1.CatalogService.ListTableVersions:output_type -> catalog.v1.ListTableVersionsResponse
+	132, // 221: catalog.v1.CatalogService.ListErasures:output_type -> catalog.v1.ListErasuresResponse
+	97,  // 222: catalog.v1.CatalogService.CheckStorage:output_type -> catalog.v1.CheckStorageResponse
+	147, // 223: catalog.v1.CatalogService.ListUserKeys:output_type -> catalog.v1.ListUserKeysResponse
+	149, // 224: catalog.v1.CatalogService.ListBackups:output_type -> catalog.v1.ListBackupsResponse
+	60,  // 225: catalog.v1.CatalogService.Preview:output_type -> catalog.v1.PreviewResponse
+	57,  // 226: catalog.v1.CatalogService.ListAudit:output_type -> catalog.v1.ListAuditResponse
+	111, // 227: catalog.v1.CatalogService.GetGatewaySecret:output_type -> catalog.v1.GetGatewaySecretResponse
+	215, // [215:228] is the sub-list for method output_type
+	202, // [202:215] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_catalog_v1_catalog_proto_init() }
@@ -13287,7 +14037,7 @@ func file_catalog_v1_catalog_proto_init() {
 		return
 	}
 	file_catalog_v1_catalog_proto_msgTypes[1].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[24].OneofWrappers = []any{
+	file_catalog_v1_catalog_proto_msgTypes[27].OneofWrappers = []any{
 		(*Command_CreateNamespace)(nil),
 		(*Command_DropNamespace)(nil),
 		(*Command_CreateTable)(nil),
@@ -13340,16 +14090,24 @@ func file_catalog_v1_catalog_proto_init() {
 		(*Command_CreateView)(nil),
 		(*Command_AlterView)(nil),
 		(*Command_DropView)(nil),
+		(*Command_CreateType)(nil),
+		(*Command_AlterType)(nil),
+		(*Command_DropType)(nil),
 	}
-	file_catalog_v1_catalog_proto_msgTypes[26].OneofWrappers = []any{
+	file_catalog_v1_catalog_proto_msgTypes[29].OneofWrappers = []any{
+		(*AlterType_AddLabel)(nil),
+		(*AlterType_RenameLabel)(nil),
+		(*AlterType_RenameTo)(nil),
+	}
+	file_catalog_v1_catalog_proto_msgTypes[33].OneofWrappers = []any{
 		(*AlterTopic_AddSource)(nil),
 		(*AlterTopic_DropSource)(nil),
 		(*AlterTopic_SetRetention)(nil),
 		(*AlterTopic_Grant)(nil),
 		(*AlterTopic_Revoke)(nil),
 	}
-	file_catalog_v1_catalog_proto_msgTypes[27].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[68].OneofWrappers = []any{
+	file_catalog_v1_catalog_proto_msgTypes[34].OneofWrappers = []any{}
+	file_catalog_v1_catalog_proto_msgTypes[75].OneofWrappers = []any{
 		(*AlterTable_AddColumn)(nil),
 		(*AlterTable_DropColumn)(nil),
 		(*AlterTable_RenameColumn)(nil),
@@ -13370,16 +14128,16 @@ func file_catalog_v1_catalog_proto_init() {
 		(*AlterTable_AddCheck)(nil),
 		(*AlterTable_DropCheck)(nil),
 	}
-	file_catalog_v1_catalog_proto_msgTypes[69].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[74].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[77].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[79].OneofWrappers = []any{}
+	file_catalog_v1_catalog_proto_msgTypes[76].OneofWrappers = []any{}
+	file_catalog_v1_catalog_proto_msgTypes[81].OneofWrappers = []any{}
 	file_catalog_v1_catalog_proto_msgTypes[84].OneofWrappers = []any{}
-	file_catalog_v1_catalog_proto_msgTypes[85].OneofWrappers = []any{
+	file_catalog_v1_catalog_proto_msgTypes[86].OneofWrappers = []any{}
+	file_catalog_v1_catalog_proto_msgTypes[91].OneofWrappers = []any{}
+	file_catalog_v1_catalog_proto_msgTypes[92].OneofWrappers = []any{
 		(*SetApiKey_Create)(nil),
 		(*SetApiKey_Drop)(nil),
 	}
-	file_catalog_v1_catalog_proto_msgTypes[115].OneofWrappers = []any{
+	file_catalog_v1_catalog_proto_msgTypes[122].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_NamespaceCreated)(nil),
 		(*WatchResponse_NamespaceDropped)(nil),
@@ -13396,6 +14154,8 @@ func file_catalog_v1_catalog_proto_init() {
 		(*WatchResponse_TopicDropped)(nil),
 		(*WatchResponse_ViewChanged)(nil),
 		(*WatchResponse_ViewDropped)(nil),
+		(*WatchResponse_TypeChanged)(nil),
+		(*WatchResponse_TypeDropped)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -13403,7 +14163,7 @@ func file_catalog_v1_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_catalog_v1_catalog_proto_rawDesc), len(file_catalog_v1_catalog_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   130,
+			NumMessages:   137,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,8 +25,11 @@ type cells struct {
 }
 
 func newCells(column arrow.Array, t catalog.Type, oid uint32, format int32) cells {
+	if t.Kind == catalog.Array { // whose type tells all
+		oid = 0
+	}
 	c := cells{column: column, typ: t, oid: oid, binary: format == pgproto3.BinaryFormat}
-	if texts, ok := column.(*array.String); ok && catalog.ElementOID(oid) == 0 && (!c.binary || oid != catalog.OIDInterval) && (t.Kind == catalog.Text || t.Kind == catalog.JSON && !c.binary) {
+	if texts, ok := column.(*array.String); ok && catalog.ElementOID(oid) == 0 && (!c.binary || oid != catalog.OIDInterval) && (t.Kind == catalog.Text || t.Kind == catalog.Enum || t.Kind == catalog.JSON && !c.binary) {
 		c.texts = texts
 	}
 	return c

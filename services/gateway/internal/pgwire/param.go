@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/pgrow"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
@@ -176,6 +178,11 @@ func textOf(raw []byte, oid uint32) (string, error) {
 		return string(raw), nil
 	case oid == pgtype.JSONBOID && len(raw) > 0 && raw[0] == pgrow.JSONBVersion:
 		return string(raw[1:]), nil
+	case catalog.ElementOID(oid) != 0 && !catalog.IsVector(oid):
+		return textOfArray(raw)
+	}
+	if _, _, isEnum := catalog.EnumOfOID(oid); isEnum {
+		return string(raw), nil
 	}
 	types := codecs.Get().(*pgtype.Map)
 	defer codecs.Put(types)
@@ -195,4 +202,48 @@ func textOf(raw []byte, oid uint32) (string, error) {
 		return "", dberr.New(dberr.InvalidArgument, "invalid binary value of type %s: %w", t.Name, err).With(fieldState, "22P03")
 	}
 	return string(text), nil
+}
+
+// textOfArray turns a binary array into its text. It has at most one dimension, and its lower bound is 1.
+func textOfArray(raw []byte) (string, error) {
+	bad := dberr.New(dberr.InvalidArgument, "invalid binary value of an array").With(fieldState, "22P03")
+	next := func() (n int32) {
+		if len(raw) < 4 {
+			return math.MinInt32
+		}
+		n, raw = int32(binary.BigEndian.Uint32(raw)), raw[4:]
+		return n
+	}
+	dimensions, _, oid, count := next(), next(), next(), int32(0)
+	if dimensions > 1 {
+		return "", dberr.New(dberr.Unsupported, "an array parameter has one dimension, not %d", dimensions)
+	}
+	if dimensions == 1 {
+		count = next()
+		next() // the lower bound: some drivers send 0
+	}
+	if dimensions < 0 || oid < 0 || count < 0 || catalog.ElementOID(uint32(oid)) != 0 {
+		return "", bad
+	}
+	var list datum.ListBuilder
+	for range count {
+		size := next()
+		if size == -1 {
+			list.Add(datum.Null)
+			continue
+		}
+		if size < 0 || int(size) > len(raw) {
+			return "", bad
+		}
+		text, err := textOf(raw[:size], uint32(oid))
+		if err != nil {
+			return "", err
+		}
+		list.Add(datum.Text(text))
+		raw = raw[size:]
+	}
+	if len(raw) > 0 {
+		return "", bad
+	}
+	return datum.FormatText(list.List(), catalog.ArrayOf(catalog.Type{Kind: catalog.Text})), nil
 }

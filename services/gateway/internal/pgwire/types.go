@@ -41,7 +41,7 @@ func modifierOf(f arrow.Field) int32 {
 		return int32(n + header)
 	}
 	if _, column := rowbatch.ColumnID(f); column {
-		if t := rowbatch.TypeOf(f); t.Kind == catalog.Decimal && t != catalog.Numeric {
+		if t := rowbatch.TypeOf(f).Element(); t.Kind == catalog.Decimal && t != catalog.Numeric {
 			return int32(t.Precision)<<16 | int32(t.Scale) + header
 		}
 	}

@@ -196,6 +196,15 @@ func writeType(e *envelope, t catalog.Type) {
 		e.key("Embedding")
 		e.integer(int64(t.Dimension))
 		e.close()
+	case catalog.Array:
+		e.open()
+		e.key("Array")
+		writeType(e, t.Element())
+		e.close()
+	case catalog.Enum:
+		e.open()
+		e.field("Enum", t.Enum.QualifiedName())
+		e.close()
 	default:
 		e.text(t.Kind.WireName())
 	}

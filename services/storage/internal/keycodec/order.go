@@ -17,6 +17,13 @@ const (
 	zeroMark byte = 0xFF
 )
 
+// The marks within a list. As in PostgreSQL, a shorter array sorts first and a NULL element last.
+const (
+	listEnd     byte = 0x00
+	listElement byte = 0x01
+	listNull    byte = 0x02
+)
+
 const signBit = 1 << 63
 
 // AppendDatum appends d so that encodings of one kind compare as their values do (bytes.Compare):
@@ -27,7 +34,8 @@ const signBit = 1 << 63
 //	float                        IEEE 754 bits, negative ones inverted, others with the sign flipped;
 //	                             -0 is 0, every NaN is one NaN above +Inf
 //	decimal                      scale byte (fixed per column), high word as int, low word u64
-//	text, bytes, embedding       escaped bytes
+//	text, bytes, embedding, enum escaped bytes
+//	list                         each element behind listElement, or listNull; then listEnd
 //	uuid                         16 bytes
 //	interval                     months, days, microseconds as int
 //
@@ -53,7 +61,9 @@ func AppendDatum(dst []byte, d datum.Datum) []byte {
 	case datum.KindInterval:
 		months, days, us := d.AsInterval()
 		return appendInt(appendInt(appendInt(dst, int64(months)), int64(days)), us)
-	default: // text, bytes, embedding
+	case datum.KindList:
+		return appendList(dst, d)
+	default: // text, bytes, embedding, enum
 		return appendEscaped(dst, d.AsText())
 	}
 	return dst
@@ -93,10 +103,45 @@ func DecodeDatum(src []byte) (d datum.Datum, rest []byte, err error) {
 		return datum.UUID([16]byte(src[:16])), src[16:], nil
 	case datum.KindInterval:
 		return decodeInterval(src)
-	case datum.KindText, datum.KindBytes, datum.KindEmbedding:
+	case datum.KindList:
+		return decodeList(src)
+	case datum.KindText, datum.KindBytes, datum.KindEmbedding, datum.KindEnum:
 		return decodeEscaped(kind, src)
 	}
 	return datum.Null, nil, corrupt("unknown kind")
+}
+
+func appendList(dst []byte, list datum.Datum) []byte {
+	for _, element := range list.Elements() {
+		if element.IsNull() {
+			dst = append(dst, listNull)
+		} else {
+			dst = AppendDatum(append(dst, listElement), element)
+		}
+	}
+	return append(dst, listEnd)
+}
+
+// decodeList reads the array of a column, which has one dimension.
+func decodeList(src []byte) (_ datum.Datum, rest []byte, err error) {
+	var list datum.ListBuilder
+	for len(src) > 0 {
+		element := datum.Null
+		switch mark := src[0]; {
+		case mark == listEnd:
+			return list.List(), src[1:], nil
+		case mark == listNull:
+			src = src[1:]
+		case mark != listElement || len(src) == 1 || src[1] == byte(datum.KindList) || src[1] == byte(datum.KindNull):
+			return datum.Null, nil, corrupt("bad element of an array")
+		default:
+			if element, src, err = DecodeDatum(src[1:]); err != nil {
+				return datum.Null, nil, err
+			}
+		}
+		list.Add(element)
+	}
+	return datum.Null, nil, corrupt("an array without an end")
 }
 
 func fixedBytes(k datum.Kind) int {
@@ -131,6 +176,8 @@ func decodeEscaped(kind datum.Kind, src []byte) (datum.Datum, []byte, error) {
 	switch kind {
 	case datum.KindText:
 		return datum.Text(s), rest, nil
+	case datum.KindEnum:
+		return datum.Enum(s), rest, nil
 	case datum.KindBytes:
 		return datum.Bytes([]byte(s)), rest, nil
 	}

@@ -72,12 +72,12 @@ func newColumnar(p *plan, alloc memory.Allocator) (*columnar, error) {
 // usable reports whether a file has what is asked for as it is asked for: columns that were added or widened since are not.
 func (c *columnar) usable(r *segment.Reader) bool {
 	for i, f := range c.plan.schema.Fields() {
-		if !r.Has(c.outputIDs[i], f.Type) {
+		if !r.Has(c.outputIDs[i], f) {
 			return false
 		}
 	}
 	for i, id := range c.filterIDs {
-		if !r.Has(id, c.filterSchema.Field(i).Type) {
+		if !r.Has(id, c.filterSchema.Field(i)) {
 			return false
 		}
 	}

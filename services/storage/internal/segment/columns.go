@@ -15,14 +15,15 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 )
 
-// Has reports whether the file has a column with f's id and exactly f's type: then its arrays can be used as they are.
-func (r *Reader) Has(id uint32, t arrow.DataType) bool {
-	for _, f := range r.schema.Fields() {
-		if have, ok := rowbatch.ColumnID(f); ok && have == id {
-			return arrow.TypeEqual(f.Type, t)
-		}
+// Has reports whether the file has a column with this id, and with the type and the enum labels of want: then its arrays can be
+// used as they are.
+func (r *Reader) Has(id uint32, want arrow.Field) bool {
+	leaf := r.schema.leaf(id)
+	if leaf < 0 || !arrow.TypeEqual(r.schema.Field(leaf).Type, want.Type) {
+		return false
 	}
-	return false
+	written := r.schema.types[leaf].Enum
+	return written.IsZero() || rowbatch.TypeOf(want).Enum.Extends(written)
 }
 
 // GroupRows is how many rows a row group has.

@@ -392,9 +392,13 @@ func (c *Cells) absent(id uint32) datum.Datum {
 	return datum.Null
 }
 
-// typeOf is the type of a file's column; the only lists are embeddings.
+// typeOf is the type of a file's column. A list is an array or an embedding. An enum has the labels of the time at which
+// the file was written, so its values survive RENAME VALUE.
 func typeOf(f arrow.Field) catalog.Type {
 	if f.Type.ID() == arrow.LIST {
+		if t, ok := rowbatch.DeclaredType(f); ok && t.Kind == catalog.Array {
+			return t
+		}
 		return catalog.Type{Kind: catalog.Embedding}
 	}
 	return rowbatch.TypeOf(f)

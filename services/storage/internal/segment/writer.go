@@ -294,7 +294,7 @@ func (s *columnStats) add(d datum.Datum) {
 		return
 	}
 	switch d.Kind() {
-	case datum.KindEmbedding, datum.KindBytes: // nobody asks for ranges of them
+	case datum.KindEmbedding, datum.KindBytes, datum.KindList: // nobody asks for ranges of them
 		s.over = true
 		return
 	}

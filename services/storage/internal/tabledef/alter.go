@@ -113,8 +113,8 @@ func (a Alteration) addColumn(in *catalogv1.Column) error {
 	if in.GetPrimaryKey() || in.GetUnique() || in.GetHidden() {
 		return dberr.New(dberr.Unsupported, "Column '%s': a PRIMARY KEY or UNIQUE column cannot be added, as the existing rows are not indexed by it", name)
 	}
-	if k := in.GetType().GetKind(); k < catalogv1.TypeKind_TYPE_KIND_BOOLEAN || k > catalogv1.TypeKind_TYPE_KIND_FILE {
-		return dberr.New(dberr.InvalidArgument, "Column '%s' is of no known type", name)
+	if err := checkType(name, in.GetType()); err != nil {
+		return err
 	}
 	c := &catalogv1.Column{Id: a.Table.GetNextColumnId(), Name: name, WrittenName: in.GetWrittenName(), Type: in.GetType(), NotNull: in.GetNotNull(),
 		Default: in.GetDefault(), Missing: in.GetMissing()}
@@ -237,6 +237,8 @@ func (a Alteration) narrow(c *catalogv1.Column, to *catalogv1.Type) error {
 // widens reports whether every value of one type is one of the other, in the same encoding: then stored rows stay as they are.
 func widens(from, to catalog.Type) bool {
 	switch from.Kind {
+	case catalog.Array:
+		return to.Kind == catalog.Array && widens(from.Element(), to.Element())
 	case catalog.SmallInt:
 		return to.Kind == catalog.Int || to.Kind == catalog.BigInt
 	case catalog.Int:

@@ -150,7 +150,7 @@ func checkIndex(p *catalogv1.Table, x *catalogv1.Index) error {
 func checkIndexable(c *catalogv1.Column) error {
 	typ := catalog.TypeFromProto(c.GetType())
 	switch {
-	case typ.Kind == catalog.JSON || typ.Kind == catalog.Embedding || typ.Kind == catalog.File:
+	case !typ.Ordered():
 		return dberr.New(dberr.Unsupported, "Column '%s' is %s, whose values have no order: it cannot be in an index", c.GetName(), typ)
 	case c.GetType().GetPadded():
 		return dberr.New(dberr.Unsupported, "Column '%s' is CHAR(%d), which ignores trailing spaces: it cannot be in an index; use VARCHAR instead",

@@ -115,17 +115,24 @@ func checkColumns(p *catalogv1.Table) error {
 		}
 		seen[name] = true
 		c.Name = name
-		k := c.GetType().GetKind()
-		if k < catalogv1.TypeKind_TYPE_KIND_BOOLEAN || k > catalogv1.TypeKind_TYPE_KIND_FILE {
-			return dberr.New(dberr.InvalidArgument, "Column '%s' is of no known type", name)
+		if err := checkType(name, c.GetType()); err != nil {
+			return err
 		}
-		if c.GetPrimaryKey() && k == catalogv1.TypeKind_TYPE_KIND_EMBEDDING {
+		if c.GetPrimaryKey() && c.GetType().GetKind() == catalogv1.TypeKind_TYPE_KIND_EMBEDDING {
 			return dberr.New(dberr.InvalidArgument, "Column '%s' is an EMBEDDING and cannot be a key", name)
 		}
 		key = key || c.GetPrimaryKey()
 	}
 	if !key {
 		return dberr.New(dberr.InvalidArgument, "Table %s.%s has no key column", p.GetNamespace(), p.GetName())
+	}
+	return nil
+}
+
+func checkType(column string, p *catalogv1.Type) error {
+	t := catalog.TypeFromProto(p)
+	if catalogv1.TypeKind(t.Kind) != p.GetKind() || t.Check() != nil {
+		return dberr.New(dberr.InvalidArgument, "Column '%s' is of no known type", column)
 	}
 	return nil
 }
