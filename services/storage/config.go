@@ -148,7 +148,7 @@ type Config struct {
 	AccountMemoryBytes    int64           `toml:"account_memory_bytes" doc:"memory that the running statements of one account may use on a storage node; 0 means twice storage.statement_memory_bytes"`
 	StatementsMemoryBytes int64           `toml:"statements_memory_bytes" doc:"memory that all running statements may use on a storage node; 0 means twice storage.account_memory_bytes"`
 	PlanCacheBytes        int64           `toml:"plan_cache_bytes" doc:"size of the cache of compiled query plans on a storage node"`
-	RowCacheBytes         int64           `toml:"row_cache_bytes" doc:"size of the cache of rows that queries have recently read from the hot store; a negative value or less than 2 MiB disables it"`
+	RowCacheBytes         int64           `toml:"row_cache_bytes" doc:"size of the cache of rows and index ranges that queries have recently read; a negative value or less than 2 MiB disables it"`
 	UserRetention         string          `toml:"user_retention" doc:"how long a dropped user can be restored before the user's data is erased; a duration of 0s or more"`
 	AuditRetention        config.Duration `toml:"audit_retention" doc:"how long audit log records are kept"`
 	AuditRecordsMax       uint64          `toml:"audit_records_max" doc:"maximum number of records in each of the two audit logs (admin and access); a record takes about 400 bytes"`

@@ -2,8 +2,9 @@
 //
 // A View (view.go, partition.go, condition.go) is the snapshot. A Cursor chooses its accesses once (access.go). Each Seek
 // turns the values of the terms into ranges (ranges.go) and spans of keys (spans.go). The rows then come from the table
-// (table.go), along an index (index.go) or from collected keys (picks.go), with single rows found by lookup.go. They are
-// decoded and tested in row.go, and sorted if necessary in sort.go and best.go. DESIGN.md has the reasons.
+// (table.go), along an index (index.go) or from collected keys (picks.go), with single rows found by lookup.go and
+// cached spans by replay.go. They are decoded and tested in row.go, and sorted if necessary in sort.go and best.go.
+// DESIGN.md has the reasons.
 package cursor
 
 import (
@@ -330,7 +331,7 @@ func (c *Cursor) Close() error {
 	}
 	c.rows.close()
 	c.lookup.close()
-	c.entries.it = nil
+	c.entries.close(c)
 	c.env.Budget.Release(c.charged)
 	if c.charged > keptBytesMax {
 		c.ranges, c.alternative, c.spans, c.picks, c.sorter = ranges{}, ranges{}, spans{}, picks{}, sorter{}

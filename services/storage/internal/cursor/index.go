@@ -1,10 +1,8 @@
 package cursor
 
-// This file reads spans of an index. The entries name rows of both tiers, and have the values of the index's columns, of
-// the primary key and of _seq.
-
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -14,6 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 )
+
+// This file reads spans of an index. The entries name rows of both tiers, and have the values of the index's columns, of
+// the primary key and of _seq.
 
 // An index is given up when it leaves so much of a partition that reading the table is faster. That is checked whenever
 // the number of entries has doubled, from fewEntries on.
@@ -30,16 +31,19 @@ type entries struct {
 	it   *pebble.Iterator
 	path *path
 	// prefix starts the partition's entries, and left are the spans after the current one.
-	prefix []byte
-	left   []span
-	// entered says that it is in a span. ahead says that it is on an entry that has not been returned yet.
+	prefix  []byte
+	current span
+	left    []span
+	replay  replay
+	// entered says that it is in the current span. ahead says that it is on an entry that has not been returned yet.
 	reverse, entered, ahead bool
 	// run starts the entries that tie in the columns that are read backwards. They are read forwards while inRun is set.
 	run   []byte
 	inRun bool
 
-	// values is the current entry's key without the prefix, and value its value.
-	values, value []byte
+	// values is the current entry's key without the prefix, and value its value. version is its row, if the cache
+	// has that.
+	values, value, version []byte
 	// copied is the memory of both when the iterator has moved on.
 	copied  []byte
 	decoder keycodec.Decoder
@@ -47,8 +51,9 @@ type entries struct {
 	count int
 }
 
-func (e *entries) start(c *Cursor, path *path) (err error) {
+func (e *entries) start(c *Cursor, path *path) error {
 	p, x := c.partition, path.Index
+	e.replay.end(c, false)
 	if path.UniqueColumn {
 		e.prefix = keycodec.UniquePartitionPrefix(e.prefix[:0], p.Shard, p.Table.ID, x.ID, p.Owner)
 	} else {
@@ -59,10 +64,13 @@ func (e *entries) start(c *Cursor, path *path) (err error) {
 	if err := c.buildSpans(path, e.prefix, e.reverse); err != nil {
 		return err
 	}
-	if e.left = c.spans.list; e.it == nil {
-		e.it, err = p.view.iterator(p.shard)
-	}
-	return err
+	e.left = c.spans.list
+	return nil
+}
+
+func (e *entries) close(c *Cursor) {
+	e.replay.end(c, false)
+	e.it, e.values, e.value, e.version, e.replay.recorded = nil, nil, nil, nil, 0
 }
 
 // nextByIndex reads the next row of an index into c.row.
@@ -76,7 +84,13 @@ func (c *Cursor) nextByIndex() (bool, error) {
 			return false, err
 		}
 	}
-	return c.fetchIndexed(c.row.key, c.row.version.Seq)
+	var err error
+	if len(c.entries.version) > 0 {
+		c.row.version, err = keycodec.DecodeVersion(c.entries.version)
+	} else if _, err = c.fetchIndexed(c.row.key, c.row.version.Seq); err == nil {
+		c.entries.replay.addVersion(c, &c.row.version)
+	}
+	return err == nil, err
 }
 
 // fetchIndexed reads a row that an entry names.
@@ -151,7 +165,63 @@ func (e *entries) next(c *Cursor) (bool, error) {
 	}
 }
 
+// advance moves to the next entry of the spans.
 func (e *entries) advance(c *Cursor) (bool, error) {
+	for r := &e.replay; ; {
+		if len(r.left) > 0 {
+			r.next(e)
+			return true, nil
+		}
+		if cached := r.cached; cached != nil {
+			if r.cached = nil; !cached.Complete {
+				if err := e.enter(c); err != nil {
+					return false, err
+				}
+				if !cached.Full {
+					r.record(cached.Records)
+				}
+			}
+		}
+		if ok, err := e.step(); err != nil {
+			r.recording, r.open = nil, false
+			return false, err
+		} else if ok {
+			r.addEntry(c)
+			return true, nil
+		}
+		if r.end(c, true); len(e.left) == 0 {
+			return false, nil
+		}
+		e.current, e.left = e.left[0], e.left[1:]
+		if r.begin(c, e.current); r.cached == nil {
+			if err := e.enter(c); err != nil {
+				r.recording = nil
+				return false, err
+			}
+		} else if err := c.env.Step(); err != nil {
+			return false, err
+		}
+	}
+}
+
+// enter positions the iterator in the current span, after the entries that came from the cache.
+func (e *entries) enter(c *Cursor) (err error) {
+	if p := c.partition; e.it == nil {
+		if e.it, err = p.view.iterator(p.shard); err != nil {
+			return err
+		}
+	}
+	e.it.SetBounds(e.current.start, e.current.end)
+	e.ahead = move(e.it, false, e.reverse)
+	e.entered, err = e.ahead, failed(e.it.Error())
+	for skipped := 0; skipped < e.replay.count && err == nil; skipped++ {
+		_, err = e.step()
+	}
+	return cmp.Or(err, c.env.Work(seekWork))
+}
+
+// step moves the iterator to the next entry of the current span.
+func (e *entries) step() (bool, error) {
 	if e.inRun {
 		if e.it.Next() && bytes.HasPrefix(e.it.Key(), e.run) {
 			return true, e.load()
@@ -160,18 +230,16 @@ func (e *entries) advance(c *Cursor) (bool, error) {
 			return false, failed(err)
 		}
 		e.inRun, e.ahead = false, e.it.SeekLT(e.run)
-		e.entered = e.ahead
+		if e.entered = e.ahead; !e.ahead {
+			return false, failed(e.it.Error())
+		}
 	}
-	for !e.ahead && (!e.entered || !move(e.it, true, e.reverse)) {
-		if err := e.it.Error(); err != nil || len(e.left) == 0 {
-			return false, failed(err)
-		}
-		if err := c.env.Work(seekWork); err != nil {
-			return false, err
-		}
-		e.it.SetBounds(e.left[0].start, e.left[0].end)
-		e.left, e.ahead = e.left[1:], move(e.it, false, e.reverse)
-		e.entered = e.ahead
+	if !e.entered {
+		return false, nil
+	}
+	if !e.ahead && !move(e.it, true, e.reverse) {
+		e.entered = false
+		return false, failed(e.it.Error())
 	}
 	e.ahead = false
 	if err := e.load(); err != nil || !e.reverse || e.path.Ties == 0 {
@@ -181,7 +249,7 @@ func (e *entries) advance(c *Cursor) (bool, error) {
 }
 
 func (e *entries) load() (err error) {
-	e.values = e.it.Key()[len(e.prefix):]
+	e.values, e.version = e.it.Key()[len(e.prefix):], nil
 	e.value, err = e.it.ValueAndErr()
 	return failed(err)
 }

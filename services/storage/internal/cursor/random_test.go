@@ -411,17 +411,19 @@ func TestCursorsAgreeWithBruteForce(t *testing.T) {
 				cursors[i], err = view.Cursor(nodes[i])
 				check(t, err)
 			}
+			// Each scan repeats its last request after the writes, when the cache has spans of it.
+			last := make([]*rowexec.Request, scans)
 			for _, rounds := range []int{4, 1} {
 				rows := g.change(node, rounds, seed%3 > 0)
 				for i := range nodes {
-					g.execute(t, view, cursors[i], nodes[i], rows)
+					last[i] = g.execute(t, view, cursors[i], nodes[i], last[i], rows)
 				}
 			}
 		})
 	}
 }
 
-func (g *generator) execute(t *testing.T, view *cursor.View, c rowexec.Cursor, n *tree.Node, rows []*modelRow) {
+func (g *generator) execute(t *testing.T, view *cursor.View, c rowexec.Cursor, n *tree.Node, req *rowexec.Request, rows []*modelRow) *rowexec.Request {
 	target := cursor.Target{Table: g.table, Owner: readtest.User, Condition: g.condition()}
 	condition, err := predicate.CompileFilter(target.Condition, g.table)
 	check(t, err)
@@ -429,11 +431,11 @@ func (g *generator) execute(t *testing.T, view *cursor.View, c rowexec.Cursor, n
 	defer func() { check(t, cmp.Or(c.Close(), view.Close())) }()
 	check(t, view.Open(t.Context(), cursor.Options{}))
 	env := &builtin.Env{Context: t.Context()}
-	for range 3 {
-		req := g.request(n)
+	// An abandoned pass must leave nothing behind but the beginning of a span in the cache.
+	compare := func(abandonedAfter ...int64) {
 		check(t, c.Seek(env, req))
-		if g.IntN(5) == 0 { // an abandoned pass must leave nothing behind
-			read(t, c, len(n.Slots), 2)
+		for _, count := range abandonedAfter {
+			read(t, c, len(n.Slots), count)
 			check(t, c.Seek(env, req))
 		}
 		limit := int64(0)
@@ -444,6 +446,18 @@ func (g *generator) execute(t *testing.T, view *cursor.View, c rowexec.Cursor, n
 			t.Fatalf("%s\nkey %v, indexes %+v\nscan %+v\nrequest %+v\ncondition %v", problem, g.table.Key(), g.table.Indexes, *n.Scan, *req, target.Condition)
 		}
 	}
+	if req != nil {
+		compare()
+	}
+	for range 3 {
+		if req = g.request(n); g.IntN(5) == 0 {
+			compare(2)
+		} else {
+			compare(1, 3, 5)
+		}
+	}
+	compare()
+	return req
 }
 
 // A list with one element is a single value, so a second list could split its run of ties into several spans.

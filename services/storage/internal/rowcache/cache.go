@@ -1,8 +1,5 @@
 package rowcache
 
-// The cache holds no pointers, so the garbage collector does not scan it. Each stripe appends records to a ring, which
-// overwrites the oldest, and finds them through a table of their positions.
-
 import (
 	"bytes"
 	"encoding/binary"
@@ -10,10 +7,13 @@ import (
 	"sync"
 )
 
+// The cache holds no pointers, so the garbage collector does not scan it. Each stripe appends records to a ring, which
+// overwrites the oldest, and finds them through a table of their positions.
+
 const (
 	stripeBits = 6
 	// ringBytesMin is the first size of a ring. It doubles whenever it is full, up to its share of the cache.
-	ringBytesMin = 16 << 10
+	ringBytesMin = 8 << 10
 	// recordBytesMax keeps large rows out. They would displace many others, and their copy costs as much as a seek.
 	recordBytesMax = 4 << 10
 	// A record is a stamp (8 bytes), the lengths of the key and the value (2 bytes each), the key and the value.
@@ -26,10 +26,13 @@ const (
 	positionMask = 1<<positionBits - 1
 )
 
-// Cache maps row keys to their values in the hot store. It is safe for concurrent use. A nil cache holds nothing.
+// Cache maps row keys to their values in the hot store, and spans of indexes to their rows. Each has half of the
+// memory. It is safe for concurrent use. A nil cache holds nothing.
 type Cache struct {
 	ringBytesMax int
 	stripes      [1 << stripeBits]stripe
+	spanBytesMax int
+	spans        [1 << stripeBits]spanStripe
 }
 
 type stripe struct {
@@ -42,11 +45,12 @@ type stripe struct {
 
 // New makes a cache of about so many bytes. It returns nil if that is too little.
 func New(bytesMax int64) *Cache {
-	ring := int(bytesMax>>stripeBits) * bucketBytes / (bucketBytes + 8*ways)
+	half := int(bytesMax>>stripeBits) / 2
+	ring := half * bucketBytes / (bucketBytes + 8*ways)
 	if ring < ringBytesMin {
 		return nil
 	}
-	return &Cache{ringBytesMax: ring}
+	return &Cache{ringBytesMax: ring, spanBytesMax: half}
 }
 
 // Get appends the value that a row has in a snapshot to dst. An empty value says that the hot store has no such row.
@@ -69,7 +73,7 @@ func (c *Cache) Get(dst, key []byte, at Stamp, seq uint64) (value []byte, ok boo
 	if seq != 0 {
 		ok = len(value) >= 8 && binary.BigEndian.Uint64(value) == seq // see keycodec.AppendVersion
 	} else {
-		ok = at.agrees(binary.LittleEndian.Uint64(record), hash)
+		ok = at.agrees(binary.LittleEndian.Uint64(record), at.writes.notes[hash%noteCount].Load())
 	}
 	if !ok {
 		return dst, false
@@ -99,19 +103,24 @@ func (c *Cache) Put(key, value []byte, at Stamp) {
 
 // Clear releases all rows.
 func (c *Cache) Clear() {
-	c.each(func(s *stripe) { s.ring, s.slots, s.head = nil, nil, 0 })
+	c.each(func(s *stripe, spans *spanStripe) {
+		s.ring, s.slots, s.head = nil, nil, 0
+		spans.spans, spans.bytes = nil, 0
+	})
 }
 
 // Bytes is the memory that the cache holds now.
 func (c *Cache) Bytes() (total int64) {
-	c.each(func(s *stripe) { total += int64(len(s.ring) + 8*len(s.slots)) })
+	c.each(func(s *stripe, spans *spanStripe) { total += int64(len(s.ring) + 8*len(s.slots) + spans.bytes) })
 	return total
 }
 
-func (c *Cache) each(visit func(*stripe)) {
+func (c *Cache) each(visit func(*stripe, *spanStripe)) {
 	for i := 0; c != nil && i < len(c.stripes); i++ {
 		c.stripes[i].mu.Lock()
-		visit(&c.stripes[i])
+		c.spans[i].mu.Lock()
+		visit(&c.stripes[i], &c.spans[i])
+		c.spans[i].mu.Unlock()
 		c.stripes[i].mu.Unlock()
 	}
 }

@@ -1,4 +1,4 @@
-// Package rowcache remembers recent point reads of the hot store, because a seek costs ten times as much as a copy.
+// Package rowcache remembers recently read rows and spans of indexes, because a seek costs ten times as much as a copy.
 //
 // Writes numbers the commits of a shard, and notes each row that a commit changes before the change can be seen. A
 // snapshot has a Stamp: the last commit that had ended before the snapshot was taken. The Cache keeps a value with the
@@ -20,6 +20,8 @@ const (
 	// noteCount is the number of notes in a shard. Rows share them by hash, so a value is lost after about as many
 	// writes to other rows. A batch with more records invalidates everything at once.
 	noteCount = 1 << 13
+	// groupNoteCount is the same for the groups of index entries: see keycodec.IndexGroups.
+	groupNoteCount = 1 << 12
 	// commitBits of a number count commits. The bits above tell apart the times that shards were opened.
 	commitBits = 44
 )
@@ -36,6 +38,9 @@ type Writes struct {
 	// all is the last commit that may have changed any row, and notes has that for the rows of each hash.
 	all   atomic.Uint64
 	notes [noteCount]atomic.Uint64
+	// groupNotes have that for the index entries of each hash of a group.
+	groupNotes [groupNoteCount]atomic.Uint64
+	decoder    keycodec.Decoder
 }
 
 // NewWrites starts tracking a shard that was just opened.
@@ -54,15 +59,24 @@ func (w *Writes) Note(b *pebble.Batch) {
 	commit := w.ended.Load() + 1
 	for records := b.Reader(); ; {
 		switch kind, key, end, ok, err := records.Next(); {
-		case err != nil || kind == pebble.InternalKeyKindRangeDelete && ok && keycodec.SpansRows(key, end):
+		case err != nil || kind == pebble.InternalKeyKindRangeDelete && ok &&
+			(keycodec.SpansRows(key, end) || keycodec.SpansIndexes(key, end)):
 			w.NoteAll()
 			return
 		case !ok:
 			return
 		case keycodec.IsRowKey(key):
 			w.notes[maphash.Bytes(seed, key)%noteCount].Store(commit)
+		case keycodec.IsIndexKey(key):
+			partition, firstValue := keycodec.IndexGroups(key, &w.decoder)
+			w.groupNote(partition).Store(commit)
+			w.groupNote(firstValue).Store(commit)
 		}
 	}
+}
+
+func (w *Writes) groupNote(group []byte) *atomic.Uint64 {
+	return &w.groupNotes[maphash.Bytes(seed, group)%groupNoteCount]
 }
 
 // NoteAll is Note for a commit that may change any row.
@@ -85,8 +99,7 @@ func (w *Writes) Stamp() Stamp {
 	return Stamp{writes: w, ended: w.ended.Load()}
 }
 
-// agrees reports whether the snapshot has the same value for a row as one with another stamp.
-func (s Stamp) agrees(other, hash uint64) bool {
-	return s.ended>>commitBits == other>>commitBits &&
-		max(s.writes.all.Load(), s.writes.notes[hash%noteCount].Load()) <= min(s.ended, other)
+// agrees reports whether the snapshot has the same value as one with another stamp, given the value's note.
+func (s Stamp) agrees(other, note uint64) bool {
+	return s.ended>>commitBits == other>>commitBits && max(s.writes.all.Load(), note) <= min(s.ended, other)
 }
