@@ -297,7 +297,11 @@ func appendClock(dst []byte, us int64) []byte {
 }
 
 func appendPadded(dst []byte, v int64, width int) []byte {
-	digits := strconv.FormatInt(v, 10)
+	if width == 2 && uint64(v) < 100 {
+		return append(dst, byte('0'+v/10), byte('0'+v%10))
+	}
+	var room [20]byte
+	digits := strconv.AppendInt(room[:0], v, 10)
 	for range width - len(digits) {
 		dst = append(dst, '0')
 	}

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
+
+	"github.com/kalamdb/kalamdb-go/internal/lazyctx"
 )
 
 // callTracker lets Stop wait for running calls, direct ones included (grpc.Server knows only those
@@ -24,7 +26,7 @@ type callTracker struct {
 // call is one that runs.
 type call struct {
 	method     string
-	end        context.CancelFunc
+	ctx        *lazyctx.Context
 	prev, next *call
 }
 
@@ -37,25 +39,25 @@ func newCallTracker() *callTracker {
 
 // begin counts a call; ok is false when Stop no longer waits for it.
 func (t *callTracker) begin(ctx context.Context, method string) (inner context.Context, c *call, ok bool) {
-	inner, cancel := context.WithCancel(ctx)
+	lazy := lazyctx.WithCancel(ctx)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
-		cancel()
-		return inner, nil, false
+		lazy.Cancel()
+		return lazy, nil, false
 	}
 	t.wg.Add(1)
-	c = &call{method: method, end: cancel, prev: t.running.prev, next: &t.running}
+	c = &call{method: method, ctx: lazy, prev: t.running.prev, next: &t.running}
 	c.prev.next, t.running.prev = c, c
 	if t.cut {
-		cancel()
+		lazy.Cancel()
 	}
-	return inner, c, true
+	return lazy, c, true
 }
 
 // done counts a call out.
 func (t *callTracker) done(c *call) {
-	c.end()
+	c.ctx.Cancel()
 	t.mu.Lock()
 	c.prev.next, c.next.prev = c.next, c.prev
 	t.mu.Unlock()
@@ -87,11 +89,14 @@ func (t *callTracker) cancel() {
 	defer t.mu.Unlock()
 	t.cut = true
 	for c := t.running.next; c != &t.running; c = c.next {
-		c.end()
+		c.ctx.Cancel()
 	}
 }
 
 func chainUnary(in []grpc.UnaryServerInterceptor) grpc.UnaryServerInterceptor {
+	if len(in) == 1 {
+		return in[0]
+	}
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
 		for i := len(in) - 1; i >= 0; i-- {
 			next, icept := h, in[i]

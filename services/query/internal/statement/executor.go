@@ -25,6 +25,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/lazyctx"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
@@ -307,7 +308,8 @@ func (e *Executor) run(ctx context.Context, c *call, s sqlfront.Statement) (*que
 
 // withTimeout bounds one statement. The cause tells the statement's timeout from the caller's.
 func (e *Executor) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, e.Limits.Timeout, e.late)
+	limited := lazyctx.WithTimeoutCause(ctx, e.Limits.Timeout, e.late)
+	return limited, limited.Cancel
 }
 
 // timeoutError returns what ended ctx, when that is why a statement failed.
