@@ -50,7 +50,7 @@ func needsPrivilegesFormat(c *catalogv1.Command) bool {
 	return restored || backfills(c.GetAlterTable()) || slices.ContainsFunc(c.GetAlterTable().GetMore(), backfills) || c.GetCreateNamespace().GetOptions() != "" ||
 		c.GetCreateTopic().GetTopic().GetGrants() != nil || c.GetRestoreTopic().GetTopic().GetGrants() != nil ||
 		c.GetAlterTopic().GetGrant() != nil || c.GetAlterTopic().GetRevoke() != nil ||
-		c.GetFinishErase().GetRememberName() || c.GetDisownUser() != nil || c.GetBindLogin() != nil ||
+		c.GetFinishErase().GetRememberName() || c.GetDisownUser() != nil || c.GetCreateNamespace().GetDatabase() != "" || c.GetBindLogin() != nil ||
 		slices.ContainsFunc(c.GetDefine().GetCommands(), needsPrivilegesFormat)
 }
 

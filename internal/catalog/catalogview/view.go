@@ -47,6 +47,8 @@ type Namespace struct {
 	CreatedBy   string
 	// Options is a JSON object, or empty.
 	Options string
+	// Database is set in a database of CREATE DATABASE and in its schemas. They have the PostgreSQL dialect.
+	Database string
 }
 
 // AllowsUserDDL reports whether accounts of the role user may create and alter tables in the namespace.
@@ -469,7 +471,8 @@ func fromSnapshot(p *catalogv1.Snapshot) *State {
 }
 
 func namespaceFrom(p *catalogv1.Namespace) Namespace {
-	return Namespace{Name: cmp.Or(p.GetWrittenName(), p.GetName()), Options: p.GetOptions(), CreatedAtUS: p.GetCreatedAtUs(), CreatedBy: p.GetCreatedBy()}
+	return Namespace{Name: cmp.Or(p.GetWrittenName(), p.GetName()), Options: p.GetOptions(), CreatedAtUS: p.GetCreatedAtUs(),
+		CreatedBy: p.GetCreatedBy(), Database: p.GetDatabase()}
 }
 
 // sameContent shares the maps: logins are frequent, and change no table.

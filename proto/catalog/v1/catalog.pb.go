@@ -2769,7 +2769,10 @@ type Namespace struct {
 	// See Column.written_name.
 	WrittenName string `protobuf:"bytes,4,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
 	// JSON object of what ALTER NAMESPACE … SET OPTIONS has set; empty: nothing.
-	Options       string `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	Options string `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	// The name of the database that CREATE DATABASE made, if this namespace is that database or one of its schemas. Such a
+	// namespace has the PostgreSQL dialect. Format 9.
+	Database      string `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2835,6 +2838,13 @@ func (x *Namespace) GetWrittenName() string {
 func (x *Namespace) GetOptions() string {
 	if x != nil {
 		return x.Options
+	}
+	return ""
+}
+
+func (x *Namespace) GetDatabase() string {
+	if x != nil {
+		return x.Database
 	}
 	return ""
 }
@@ -7381,7 +7391,9 @@ type CreateNamespace struct {
 	// See Column.written_name.
 	WrittenName string `protobuf:"bytes,4,opt,name=written_name,json=writtenName,proto3" json:"written_name,omitempty"`
 	// JSON object, or empty. Format 9.
-	Options       string `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	Options string `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	// See Namespace.database.
+	Database      string `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7447,6 +7459,13 @@ func (x *CreateNamespace) GetWrittenName() string {
 func (x *CreateNamespace) GetOptions() string {
 	if x != nil {
 		return x.Options
+	}
+	return ""
+}
+
+func (x *CreateNamespace) GetDatabase() string {
+	if x != nil {
+		return x.Database
 	}
 	return ""
 }
@@ -12712,14 +12731,15 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"column_ids\x18\x04 \x03(\rR\tcolumnIds\"\x9f\x01\n" +
+	"column_ids\x18\x04 \x03(\rR\tcolumnIds\"\xbb\x01\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\rcreated_at_us\x18\x02 \x01(\x03R\vcreatedAtUs\x12\x1d\n" +
 	"\n" +
 	"created_by\x18\x03 \x01(\tR\tcreatedBy\x12!\n" +
 	"\fwritten_name\x18\x04 \x01(\tR\vwrittenName\x12\x18\n" +
-	"\aoptions\x18\x05 \x01(\tR\aoptions\"\x90\x06\n" +
+	"\aoptions\x18\x05 \x01(\tR\aoptions\x12\x1a\n" +
+	"\bdatabase\x18\x06 \x01(\tR\bdatabase\"\x90\x06\n" +
 	"\x04User\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\tR\fpasswordHash\x12$\n" +
@@ -13088,14 +13108,15 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\tPlacement\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12/\n" +
 	"\breplicas\x18\x02 \x03(\v2\x13.catalog.v1.ReplicaR\breplicas\"\x0f\n" +
-	"\rVerifyCatalog\"\xa5\x01\n" +
+	"\rVerifyCatalog\"\xc1\x01\n" +
 	"\x0fCreateNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\rif_not_exists\x18\x02 \x01(\bR\vifNotExists\x12\x1d\n" +
 	"\n" +
 	"created_by\x18\x03 \x01(\tR\tcreatedBy\x12!\n" +
 	"\fwritten_name\x18\x04 \x01(\tR\vwrittenName\x12\x18\n" +
-	"\aoptions\x18\x05 \x01(\tR\aoptions\">\n" +
+	"\aoptions\x18\x05 \x01(\tR\aoptions\x12\x1a\n" +
+	"\bdatabase\x18\x06 \x01(\tR\bdatabase\">\n" +
 	"\x0eAlterNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aoptions\x18\x02 \x01(\tR\aoptions\"Z\n" +

@@ -68,7 +68,7 @@ func (e *Executor) check(ctx context.Context, c call, s sqlfront.Statement) erro
 	}
 	switch s.(type) {
 	case *sqlfront.CreateEnum, *sqlfront.AddEnumValue, *sqlfront.RenameEnumValue, *sqlfront.RenameType, *sqlfront.DropType,
-		*sqlfront.CreateDatabase, *sqlfront.DropDatabase:
+		*sqlfront.DropDatabase:
 		return unsupported(s)
 	}
 	return e.checkTables(c, s)

@@ -52,6 +52,8 @@ func (e *Executor) command(s sqlfront.Statement) *definition {
 	switch s := s.(type) {
 	case *sqlfront.CreateNamespace:
 		return does(access.ManageNamespaces, e.DDL.CreateNamespace, s)
+	case *sqlfront.CreateDatabase:
+		return does(access.ManageNamespaces, e.DDL.CreateDatabase, s)
 	case *sqlfront.AlterNamespace:
 		return does(access.ManageNamespaces, e.DDL.AlterNamespace, s)
 	case *sqlfront.DropNamespace:

@@ -82,7 +82,7 @@ func (t *transaction) createNamespace(c *catalogv1.CreateNamespace) (*catalogv1.
 		return nil, err
 	}
 	return changed(), t.addNamespace(&catalogv1.Namespace{Name: name, WrittenName: c.GetWrittenName(), CreatedAtUs: t.now, CreatedBy: c.GetCreatedBy(),
-		Options: c.GetOptions()})
+		Options: c.GetOptions(), Database: c.GetDatabase()})
 }
 
 func (t *transaction) addNamespace(n *catalogv1.Namespace) error {
