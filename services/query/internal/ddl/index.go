@@ -46,6 +46,9 @@ func (d *DDL) CreateIndex(ctx context.Context, id catalog.Identity, namespace st
 	if systemtable.IsSystem(namespace) {
 		return "", dberr.New(dberr.InvalidOperation, "%s.%s is a system table and has no indexes", namespace, s.Table.Name)
 	}
+	if s.IfTableExists && d.lacksTable(ctx, namespace, s.Table.Name) {
+		return fmt.Sprintf("Table %s.%s does not exist", namespace, s.Table.Name), nil
+	}
 	return d.rebound(ctx, func(attempt int) (string, error) {
 		state := d.Catalog.State()
 		t, ok := state.Table(namespace, s.Table.Name)
@@ -81,6 +84,14 @@ func (d *DDL) CreateIndex(ctx context.Context, id catalog.Identity, namespace st
 		}
 		return fmt.Sprintf("Index %s.%s of %s created successfully", t.ShownNamespace(), name, t.QualifiedName()), nil
 	})
+}
+
+// lacksTable reports whether no table or view has a name, not even one that another node has just created.
+func (d *DDL) lacksTable(ctx context.Context, namespace, name string) bool {
+	d.catchUp(ctx)
+	_, table := d.Catalog.State().Table(namespace, name)
+	_, view := d.Catalog.State().View(namespace, name)
+	return !table && !view
 }
 
 // constraintName is what PostgreSQL calls a UNIQUE constraint without a name. CREATE INDEX leaves the name to the catalog, which has another rule for it.
@@ -146,6 +157,9 @@ func (d *DDL) whyNoIndex(ctx context.Context, id, name string) error {
 // DropIndex executes DROP INDEX in the given default namespace, and ALTER TABLE … DROP CONSTRAINT. Nothing is dropped when an index is missing.
 func (d *DDL) DropIndex(ctx context.Context, id catalog.Identity, namespace string, s *sqlfront.DropIndex) (string, error) {
 	if s.Table != nil {
+		if in := cmp.Or(s.Table.Namespace, namespace); s.IfTableExists && d.lacksTable(ctx, in, s.Table.Name) {
+			return fmt.Sprintf("Table %s.%s does not exist", in, s.Table.Name), nil
+		}
 		if text, err := d.dropCheck(ctx, id, cmp.Or(s.Table.Namespace, namespace), s.Table.Name, s.Indexes[0].Name); text != "" || err != nil {
 			return text, err
 		}

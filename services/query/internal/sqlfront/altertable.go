@@ -1,7 +1,10 @@
 package sqlfront
 
 import (
+	"slices"
 	"strings"
+
+	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -64,39 +67,42 @@ type SetDefault struct {
 
 func (*AlterTable) Command() string { return "ALTER TABLE" }
 
-// alterTable reads what follows ALTER TABLE.
-func (r *reader) alterTable() (Statement, error) {
-	s := &AlterTable{Source: r.source()}
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	r.accept("only") // as PostgreSQL's dumps have it
-	var err error
-	if s.Table, err = r.name("the name of a table"); err != nil {
+// alterTable gives each action to PostgreSQL's parser by itself, because some actions are KalamDB's own.
+func (d *translator) alterTable() (Statement, error) {
+	s := &AlterTable{Source: d.source()}
+	err := d.expect("alter", "table")
+	if err != nil {
 		return nil, err
 	}
-	if index := r.vectorIndex(); index != "" {
+	s.IfExists = d.ifExists()
+	d.accept("only")
+	if s.Table, err = d.name("the name of a table"); err != nil {
+		return nil, err
+	}
+	if index := d.vectorIndex(); index != "" {
 		return &Later{Source: s.Source, Feature: "ALTER TABLE … " + index}, nil
 	}
-	if constraint, err := r.constraintChange(s.Source, s.Table); constraint != nil || err != nil {
-		return constraint, err
+	actions := d.items(d.pos, len(d.tokens))
+	if len(actions) > changesMax {
+		return nil, d.failAt(actions[changesMax].from, dberr.LimitExceeded, "ALTER TABLE makes at most %d changes at once", changesMax)
 	}
-	for {
-		if len(s.Changes) == changesMax {
-			return nil, r.fail(dberr.LimitExceeded, 0, "ALTER TABLE makes at most %d changes at once", changesMax)
-		}
-		start := r.pos
-		c, err := r.tableChange()
-		if err != nil {
+	for _, a := range actions {
+		d.pos = a.from
+		action := tableAction{translator: d, span: a, of: s}
+		switch err := action.read(); {
+		case err != nil:
 			return nil, err
+		case action.instead != nil && len(actions) > 1:
+			return nil, d.failAt(a.from, dberr.Unsupported, "%s must be the only action in its statement: use a separate statement for the other changes",
+				map[string]string{"add": "ADD UNIQUE", "drop": "DROP CONSTRAINT"}[d.wordAt(a.from)])
+		case action.instead != nil:
+			return action.instead, nil
+		case action.change.alone() != "" && len(actions) > 1:
+			return nil, d.failAt(a.from, dberr.InvalidSQL, "%s must be the only action in its statement", action.change.alone())
 		}
-		s.Changes = append(s.Changes, c)
-		if alone := c.alone(); alone != "" && (len(s.Changes) > 1 || r.raw(r.at(0)) == ",") {
-			return nil, r.fail(dberr.InvalidSQL, start-r.pos, "%s must be the only action in its statement", alone)
-		}
-		if !r.acceptPunct(",") {
-			return s, r.onlyChange()
-		}
+		s.Changes = append(s.Changes, action.change)
 	}
+	return s, nil
 }
 
 // changesMax bounds the changes of one statement.
@@ -125,212 +131,212 @@ func (r *reader) vectorIndex() string {
 	return ""
 }
 
-func (r *reader) tableChange() (s TableChange, err error) {
-	if to, ok, err := r.rowSecurity(); ok {
-		return TableChange{RowSecurity: to, Forced: to == catalog.RowSecurityUnset}, err
-	}
+// tableAction reads one action of ALTER TABLE.
+type tableAction struct {
+	*translator
+	span
+	of *AlterTable
+	// The result is a change, or a statement about an index instead.
+	change  TableChange
+	instead Statement
+	// unique are the columns of ADD UNIQUE, and notNull is the NULL or NOT NULL of MODIFY.
+	unique  []IndexColumn
+	notNull *bool
+}
+
+func (a *tableAction) read() (err error) {
 	switch {
-	case r.accept("add"):
-		if r.word(0) == "foreign" && r.word(1) == "key" || r.word(0) == "constraint" && r.word(2) == "foreign" && r.word(3) == "key" {
-			return s, r.fail(dberr.Unsupported, 0, foreignKeys)
-		}
-		if s.Checks, err = r.addedCheck(); s.Checks != nil || err != nil {
-			return s, err
-		}
-		r.columnWord()
-		s.If = r.ifNotExists()
-		s.AddColumn, s.Checks, err = r.addedColumn()
-	case r.accept("drop"):
-		r.columnWord()
-		s.If = r.ifExists()
-		if s.Drop, err = r.existingColumn(); err == nil {
-			if s.Cascade = r.accept("cascade"); !s.Cascade {
-				r.accept("restrict")
-			}
-		}
-	case r.accept("rename", "to"):
-		s.To, err = r.newName("table", checkTableName)
-	case r.accept("rename"):
-		s.Rename, err = r.renamedColumn()
-	case r.accept("modify"):
-		r.columnWord()
-		s.Modify, err = r.modifiedColumn()
-	case r.accept("alter"):
-		r.columnWord()
-		err = r.columnSetting(&s)
-	case r.accept("set", "storage"):
-		s.Storage, err = r.nameOrText("the id of a storage")
-	case r.accept("set"):
-		s.Access, err = r.tableAccess()
+	case a.accept("set", "storage"):
+		a.change.Storage, err = a.nameOrText("the id of a storage")
+	case a.word(0) == "set" && (a.word(1) == "access" && a.word(2) != "method" || a.word(1) == "tblproperties"):
+		a.pos++
+		a.change.Access, err = a.tableAccess()
 	default:
-		err = r.unexpected("ADD, DROP, RENAME, MODIFY, ALTER COLUMN or SET")
+		return a.readByPostgres()
 	}
-	return s, err
-}
-
-// columnWord reads COLUMN, which may be left out, unless it is the name of the column itself.
-func (r *reader) columnWord() {
-	if r.word(0) == "column" && (r.at(1).kind == tokWord || r.at(1).kind == tokQuoted) {
-		r.pos++
-	}
-}
-
-// existingColumn reads the name of a column that is there. Of the server's own none can be altered.
-func (r *reader) existingColumn() (string, error) {
-	name, err := r.identifier("the name of a column")
-	if err == nil && reservedColumns[name] {
-		err = r.fail(dberr.InvalidSQL, -1, "column %q is a system column and cannot be altered", name)
-	}
-	return name, err
-}
-
-// addedCheck reads [CONSTRAINT name] CHECK (condition); nil when something else is added.
-func (r *reader) addedCheck() ([]CheckDefinition, error) {
-	named := r.word(0) == "constraint" && r.word(2) == "check" && r.raw(r.at(3)) == "("
-	if !named && (r.word(0) != "check" || r.raw(r.at(1)) != "(") {
-		return nil, nil
-	}
-	t, name := tableReader{reader: r, s: &CreateTable{}}, ""
-	if named {
-		r.pos++
-		var err error
-		if name, err = r.newName("constraint", catalog.CheckWrittenIndex); err != nil {
-			return nil, err
-		}
-	}
-	if err := t.checkClause(name); err != nil {
-		return nil, err
-	}
-	if r.word(0) == "not" && r.word(1) == "valid" {
-		return nil, r.fail(dberr.Unsupported, 0, "NOT VALID is not supported: existing rows must satisfy the condition")
-	}
-	return t.s.Checks, nil
-}
-
-// addedColumn reads a column as CREATE TABLE does.
-func (r *reader) addedColumn() (*ColumnDefinition, []CheckDefinition, error) {
-	one := *r
-	if end := r.changeEnd(); end < len(r.tokens) {
-		one.tokens = r.tokens[:end:end] // a constraint's error then says what is wrong with it
-	}
-	t := tableReader{reader: &one, s: &CreateTable{}, byCol: map[string]int{}}
-	err := t.column()
-	r.pos = one.pos
-	if err != nil {
-		return nil, nil, err
-	}
-	return &t.s.Columns[0], t.s.Checks, nil
-}
-
-// changeEnd is the position of what cannot belong to a column's declaration: a comma outside of parentheses, FIRST, AFTER.
-func (r *reader) changeEnd() int {
-	depth := 0
-	for i := r.pos + 2; i < len(r.tokens); i++ {
-		t := r.tokens[i]
-		text := strings.ToLower(r.raw(t))
-		switch {
-		case t.kind == tokPunct && text == "(":
-			depth++
-		case t.kind == tokPunct && text == ")":
-			depth--
-		case depth == 0 && (t.kind == tokPunct && text == "," || t.kind == tokWord && (text == "first" || text == "after")):
-			return i
-		}
-	}
-	return len(r.tokens)
-}
-
-func (r *reader) renamedColumn() (*RenameColumn, error) {
-	r.columnWord()
-	from, err := r.existingColumn()
-	if err != nil {
-		return nil, err
-	}
-	if err := r.expect("to"); err != nil {
-		return nil, err
-	}
-	to, err := r.newName("column", checkColumnName)
-	if err != nil {
-		return nil, err
-	}
-	return &RenameColumn{Column: from, To: to}, nil
-}
-
-func (r *reader) modifiedColumn() (*ModifyColumn, error) {
-	name, err := r.existingColumn()
-	if err != nil {
-		return nil, err
-	}
-	m, err := r.newType(name)
-	if err != nil {
-		return nil, err
-	}
-	switch yes, no := true, false; {
-	case r.accept("not", "null"):
-		m.NotNull = &yes
-	case r.accept("null"):
-		m.NotNull = &no
-	case r.word(0) == "default":
-		return nil, r.fail(dberr.InvalidSQL, 0, "MODIFY takes a type and NULL or NOT NULL: use ALTER COLUMN %s SET DEFAULT", name)
-	}
-	return m, nil
-}
-
-// newType reads the type that a column gets.
-func (r *reader) newType(name string) (*ModifyColumn, error) {
-	t, err := (&tableReader{reader: r}).columnType(name)
-	if err == nil && t.Serial() {
-		err = r.fail(dberr.InvalidSQL, -1, "column %q: a column cannot become SERIAL: give the integer type", name)
-	}
-	return &ModifyColumn{Column: name, Type: t}, err
-}
-
-// columnSetting reads what follows ALTER COLUMN.
-func (r *reader) columnSetting(s *TableChange) error {
-	name, err := r.existingColumn()
-	if err != nil {
-		return err
-	}
-	switch {
-	case r.accept("set", "not", "null"):
-		s.NotNull = &SetNotNull{Column: name, NotNull: true}
-	case r.accept("drop", "not", "null"):
-		s.NotNull = &SetNotNull{Column: name}
-	case r.accept("drop", "default"):
-		s.Default = &SetDefault{Column: name}
-	case r.accept("set", "default"):
-		s.Default = &SetDefault{Column: name}
-		s.Default.Value, err = r.defaultExpression()
-	case r.accept("type"), r.accept("set", "data", "type"):
-		from := r.pos
-		if s.Modify, err = r.newType(name); err == nil && r.word(0) == "using" && !r.usingItself(name, r.tokens[from:r.pos]) {
-			err = r.fail(dberr.Unsupported, 0, "USING is not supported: add a column, fill it by UPDATE, and rename it")
-		}
-	default:
-		err = r.unexpected("TYPE, SET NOT NULL, DROP NOT NULL, SET DEFAULT or DROP DEFAULT")
+	if err == nil && a.pos < a.to {
+		err = a.unexpected("the end of the statement")
 	}
 	return err
 }
 
-// usingItself reads USING column::type, or with parentheses around it, which says what happens anyway. Programs write it with every change of a type.
-func (r *reader) usingItself(column string, of []token) bool {
-	inner := *r
-	inner.pos++
-	open := inner.acceptPunct("(")
-	if name, err := inner.identifier("the name of a column"); err != nil || name != column || !inner.acceptPunct("::") {
-		return false
+func (a *tableAction) readByPostgres() error {
+	if err := a.respell(); err != nil {
+		return err
 	}
-	for i := range of {
-		if !strings.EqualFold(r.raw(of[i]), inner.raw(inner.at(0))) {
-			return false
+	stmt, err := a.parse("ALTER TABLE t *", a.from, a.to) // the star ends the name
+	if err != nil {
+		return err
+	}
+	n := stmt.GetRenameStmt()
+	switch {
+	case n == nil:
+		return a.translateCommand(stmt.GetAlterTableStmt().GetCmds()[0].GetAlterTableCmd())
+	case n.GetRenameType() == pg.ObjectType_OBJECT_TABLE:
+		a.change.To, err = a.declared("table", n.GetNewname(), a.to-1, checkName("table"))
+		return err
+	}
+	a.change.Rename = &RenameColumn{Column: a.folded(n.GetSubname())}
+	a.change.Rename.To, err = a.declared("column", n.GetNewname(), a.to-1, checkColumnName)
+	return err
+}
+
+// respell prepares the action for PostgreSQL's parser.
+func (a *tableAction) respell() (err error) {
+	verb := a.word(0)
+	if !a.isName(a.pos+1) || verb == "rename" && a.word(1) == "to" || a.isAboutConstraint() {
+		return nil
+	}
+	if a.pos++; a.word(0) == "column" && a.isName(a.pos+1) {
+		a.pos++
+	}
+	switch verb {
+	case "add":
+		if at := a.constraintWord(a.pos); at >= 0 && a.wordAt(at) == "unique" && a.rawAt(at+1) == "(" {
+			a.unique, err = a.uniqueColumns(at + 1)
+			return err
 		}
-		inner.pos++
+		a.ifNotExists()
+		return a.respellElement(span{a.pos, a.to})
+	case "drop":
+		a.ifExists()
+	case "rename", "alter", "modify":
+	default:
+		return nil
 	}
-	if open && !inner.acceptPunct(")") {
+	at := a.pos
+	column, err := a.identifier("the name of a column")
+	if err == nil && reservedColumns[column] {
+		err = a.failAt(at, dberr.InvalidSQL, "column %q is a system column and cannot be altered", column)
+	}
+	if err != nil {
+		return err
+	}
+	switch a.spellAsName(at, column); {
+	case verb == "modify":
+		return a.respellModify(column)
+	case verb != "alter":
+	case a.accept("set", "default"):
+		a.mask(a.pos, a.defaultEnd(a.pos, a.to))
+	case a.accept("type"), a.accept("set", "data", "type"):
+		a.respellNewType(column)
+	}
+	return nil
+}
+
+// isAboutConstraint tells DROP and RENAME CONSTRAINT from the same actions on a column that is named "constraint".
+func (a *tableAction) isAboutConstraint() bool {
+	if a.word(1) != "constraint" {
 		return false
 	}
-	r.pos = inner.pos
-	return true
+	behavior := a.pos+3 == a.to && (a.word(2) == "cascade" || a.word(2) == "restrict") && len(a.of.Changes) > 0
+	return a.word(0) == "drop" && a.pos+2 < a.to && !behavior || a.word(0) == "rename" && a.word(3) == "to"
+}
+
+// respellModify turns MODIFY column type [NULL | NOT NULL] into ALTER column TYPE type.
+func (a *tableAction) respellModify(column string) error {
+	a.spelled[a.from] = "ALTER"
+	a.spelled[a.pos-1] += " TYPE"
+	for a.pos = a.respellType(a.pos, a.to); a.pos < a.to; a.pos++ {
+		switch word := a.word(0); {
+		case word == "default":
+			return a.fail(dberr.InvalidSQL, 0, "MODIFY takes a type and NULL or NOT NULL: use ALTER COLUMN %s SET DEFAULT", column)
+		case word == "first", word == "after":
+			return a.fail(dberr.Unsupported, 0, "%s is not supported: a column keeps its position", strings.ToUpper(word))
+		case word == "null" && a.notNull == nil:
+			notNull := a.word(-1) == "not"
+			if a.hide(a.pos, a.pos+1); notNull {
+				a.hide(a.pos-1, a.pos)
+			}
+			a.notNull = &notNull
+		}
+	}
+	return nil
+}
+
+// respellNewType takes out USING column::type, which says what happens anyway. ORMs write it with every change of a type.
+func (a *tableAction) respellNewType(column string) {
+	from := a.pos
+	for a.pos = a.respellType(from, a.to); a.pos < a.to && a.word(0) != "using"; {
+		a.pos++
+	}
+	using, end := a.pos, a.to
+	if !a.accept("using") {
+		return
+	}
+	a.mask(a.pos, a.to)
+	if a.afterParentheses(a.pos) == a.to && a.acceptPunct("(") {
+		end--
+	}
+	name, err := a.identifier("the name of a column")
+	same := func(x, y token) bool { return strings.EqualFold(a.raw(x), a.raw(y)) }
+	if err == nil && name == column && a.acceptPunct("::") && a.pos <= end && slices.EqualFunc(a.tokens[from:using], a.tokens[a.pos:end], same) {
+		a.hide(using, a.to)
+	}
+}
+
+func (a *tableAction) translateCommand(n *pg.AlterTableCmd) (err error) {
+	c, name := &a.change, a.folded(n.GetName())
+	switch kind := n.GetSubtype(); kind {
+	case pg.AlterTableType_AT_AddColumn:
+		t := a.scratchTable()
+		if err := t.elements([]*pg.Node{n.GetDef()}); err != nil {
+			return err
+		}
+		c.If, c.AddColumn, c.Checks = n.GetMissingOk(), &t.s.Columns[0], t.s.Checks
+	case pg.AlterTableType_AT_DropColumn:
+		c.If, c.Drop, c.Cascade = n.GetMissingOk(), name, n.GetBehavior() == pg.DropBehavior_DROP_CASCADE
+	case pg.AlterTableType_AT_AlterColumnType:
+		c.Modify = &ModifyColumn{Column: name, NotNull: a.notNull}
+		if c.Modify.Type, err = a.typeName(n.GetDef().GetColumnDef().GetTypeName()); err == nil && c.Modify.Type.Serial() {
+			err = c.Modify.Type.Errorf(dberr.InvalidSQL, "column %q: a column cannot become SERIAL: give the integer type", name)
+		}
+	case pg.AlterTableType_AT_ColumnDefault:
+		if c.Default = (&SetDefault{Column: name}); n.GetDef() != nil {
+			c.Default.Value, err = a.unmaskDefault(n.GetDef())
+		}
+	case pg.AlterTableType_AT_SetNotNull, pg.AlterTableType_AT_DropNotNull:
+		c.NotNull = &SetNotNull{Column: name, NotNull: kind == pg.AlterTableType_AT_SetNotNull}
+	case pg.AlterTableType_AT_AddConstraint:
+		return a.addConstraint(n.GetDef().GetConstraint())
+	case pg.AlterTableType_AT_DropConstraint:
+		a.instead = &DropIndex{Source: a.of.Source, Table: &a.of.Table, IfTableExists: a.of.IfExists, IfExists: n.GetMissingOk(),
+			Indexes: []ast.Name{{Namespace: a.of.Table.Namespace, Name: name}}}
+	case pg.AlterTableType_AT_EnableRowSecurity:
+		c.RowSecurity = catalog.RowSecurityEnabled
+	case pg.AlterTableType_AT_DisableRowSecurity:
+		c.RowSecurity = catalog.RowSecurityDisabled
+	case pg.AlterTableType_AT_ForceRowSecurity:
+		c.Forced = true
+	}
+	return err
+}
+
+// scratchTable lets an added column or constraint be translated as in CREATE TABLE.
+func (a *tableAction) scratchTable() *tableReader {
+	return &tableReader{translator: a.translator, s: &CreateTable{}, positions: map[string]int{}}
+}
+
+func (a *tableAction) addConstraint(k *pg.Constraint) error {
+	name, err := a.constraintName(k)
+	switch {
+	case err != nil:
+	case k.GetContype() == pg.ConstrType_CONSTR_PRIMARY:
+		err = a.failAt(a.from, dberr.Unsupported, "ADD PRIMARY KEY is not supported: declare the key in CREATE TABLE, or add a UNIQUE constraint")
+	case k.GetContype() == pg.ConstrType_CONSTR_CHECK:
+		t := a.scratchTable()
+		err = t.check(k)
+		a.change.Checks = t.s.Checks
+	default:
+		if a.unique == nil { // UNIQUE NULLS DISTINCT (…)
+			for _, key := range stringsOf(k.GetKeys()) {
+				a.unique = append(a.unique, IndexColumn{Name: a.folded(key)})
+			}
+		}
+		a.instead = &CreateIndex{Source: a.of.Source, Table: a.of.Table, IfTableExists: a.of.IfExists, Constraint: true,
+			IndexDefinition: IndexDefinition{Name: name, Unique: true, Columns: a.unique}}
+	}
+	return err
 }
 
 // tableAccess reads ACCESS LEVEL level or TBLPROPERTIES (ACCESS_LEVEL = 'level').
@@ -350,24 +356,9 @@ func (r *reader) tableAccess() (catalog.AccessLevel, error) {
 	} else if err := r.expect("access", "level"); err != nil {
 		return 0, err
 	}
-	t := tableReader{reader: r, s: &CreateTable{}}
-	err := t.accessLevel()
-	if err != nil {
-		return 0, err
-	}
-	if properties {
+	level, err := r.accessLevel()
+	if err == nil && properties {
 		err = r.expectPunct(")")
 	}
-	return t.s.Access, err
-}
-
-// onlyChange refuses what follows a change.
-func (r *reader) onlyChange() error {
-	switch word := r.word(0); {
-	case word == "first", word == "after":
-		return r.fail(dberr.Unsupported, 0, "%s is not supported in ALTER TABLE", strings.ToUpper(word))
-	case !r.done():
-		return r.unexpected("the end of the statement")
-	}
-	return nil
+	return level, err
 }

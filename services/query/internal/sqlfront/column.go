@@ -4,6 +4,9 @@ import (
 	"strconv"
 	"strings"
 
+	pg "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
@@ -75,44 +78,20 @@ type Expression struct {
 
 // expression parses the tokens from to before to as one expression.
 func (r *reader) expression(from, to int) (*Expression, error) {
-	if from == to {
-		return nil, r.failAt(from, dberr.InvalidSQL, "expected an expression")
-	}
 	tree, err := parseCondition(r.request, r.tokens[from:to])
 	if err != nil {
 		return nil, err
 	}
-	return &Expression{Place: r.placeAt(from), Text: r.request[r.tokens[from].start:r.tokens[to-1].end], Tree: tree,
-		Node: tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal()}, nil
+	return newExpression(r.placeAt(from), r.request[r.tokens[from].start:r.tokens[to-1].end], tree), nil
 }
 
-// afterDefault are the words that may follow the expression of a DEFAULT.
-var afterDefault = set(`constraint check not null primary unique default generated references collate deferrable
-	initially auto_increment autoincrement identity comment on first after`)
-
-// defaultEnd finds the end of the expression that begins at the reader's position. As in PostgreSQL, an expression
-// with NOT or IS NULL needs parentheses.
-func (r *reader) defaultEnd() int {
-	depth := 0
-	for i := r.pos; i < len(r.tokens); i++ {
-		raw, word := r.rawAt(i), r.wordAt(i)
-		operand := i == r.pos || r.tokens[i-1].kind == tokOperator || r.rawAt(i-1) == "." || r.wordAt(i-1) == "is" ||
-			r.wordAt(i-1) == "from"
-		switch {
-		case raw == "(" || raw == "[" || word == "case":
-			depth++
-		case depth == 0 && (raw == "," || raw == ")" || afterDefault[word] && !operand):
-			return i
-		case raw == ")" || raw == "]" || word == "end":
-			depth--
-		}
-	}
-	return len(r.tokens)
+func newExpression(at Place, text string, tree *ast.Tree) *Expression {
+	return &Expression{Place: at, Text: text, Tree: tree, Node: tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal()}
 }
 
-// defaultExpression reads the expression that follows DEFAULT.
-func (r *reader) defaultExpression() (*Expression, error) {
-	from := r.pos
-	r.pos = r.defaultEnd()
-	return r.expression(from, r.pos)
+// standsAlone reports whether the text is only an expression, without an alias or another clause of SELECT.
+func (e *Expression) standsAlone() bool {
+	query := e.Tree.Stmt.GetSelectStmt()
+	bare := &pg.SelectStmt{TargetList: query.GetTargetList(), LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT, Op: pg.SetOperation_SETOP_NONE}
+	return query.GetTargetList()[0].GetResTarget().GetName() == "" && proto.Equal(query, bare)
 }

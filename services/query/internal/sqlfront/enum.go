@@ -84,24 +84,3 @@ func (d *translator) alterEnum(n *pg.AlterEnumStmt) (Statement, error) {
 	}
 	return s, nil
 }
-
-func (d *translator) renameType(n *pg.RenameStmt) (_ Statement, err error) {
-	s := &RenameType{Source: d.source()}
-	if s.Type, err = d.qualified(stringsOf(n.GetObject().GetList().GetItems())...); err != nil {
-		return nil, err
-	}
-	s.To, err = d.declared("type", n.GetNewname(), len(d.tokens)-1, checkName("type"))
-	return s, err
-}
-
-func (d *translator) dropTypes(n *pg.DropStmt) (Statement, error) {
-	s := &DropType{Source: d.source(), IfExists: n.GetMissingOk(), Cascade: n.GetBehavior() == pg.DropBehavior_DROP_CASCADE}
-	for _, object := range n.GetObjects() {
-		name, err := d.qualified(stringsOf(object.GetTypeName().GetNames())...)
-		if err != nil {
-			return nil, err
-		}
-		s.Types = append(s.Types, name)
-	}
-	return s, nil
-}

@@ -3,6 +3,8 @@ package sqlfront
 import (
 	"strings"
 
+	pg "github.com/pganalyze/pg_query_go/v6"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
@@ -17,6 +19,8 @@ type CreateIndex struct {
 	IfNotExists bool
 	// Constraint: it was written as one.
 	Constraint bool
+	// IfTableExists is ALTER TABLE IF EXISTS.
+	IfTableExists bool `json:",omitempty"`
 }
 
 // IndexDefinition is what an index is declared as.
@@ -40,6 +44,8 @@ type DropIndex struct {
 	IfExists bool
 	// Table is the one whose constraint it is, if it was written as one.
 	Table *ast.Name
+	// IfTableExists is ALTER TABLE IF EXISTS.
+	IfTableExists bool `json:",omitempty"`
 }
 
 // RenameIndex is ALTER INDEX [IF EXISTS] name RENAME TO to, which is as it was written.
@@ -87,201 +93,85 @@ func (s *DropIndex) Command() string {
 
 func (*RenameIndex) Command() string { return "ALTER INDEX" }
 
-func (r *reader) createIndex() (Statement, error) {
-	s := &CreateIndex{Source: r.source()}
-	r.pos++
-	s.Unique = r.accept("unique")
-	if err := r.expect("index"); err != nil {
-		return nil, err
-	}
-	r.accept("concurrently")
-	s.IfNotExists = r.ifNotExists()
-	var err error
-	if r.word(0) != "on" || s.IfNotExists { // IF NOT EXISTS asks for a name
-		if s.Name, err = r.newName("index", catalog.CheckWrittenIndex); err != nil {
-			return nil, err
-		}
-		if r.raw(r.at(0)) == "." {
-			return nil, r.fail(dberr.InvalidSQL, 0, "an index is in the namespace of its table: give its name without a namespace")
+func (d *translator) createIndex() (Statement, error) {
+	on := false
+	for i := range d.tokens {
+		switch raw := d.rawAt(i); {
+		case d.wordAt(i) == "on":
+			on = true
+		case raw == "." && !on:
+			return nil, d.failAt(i, dberr.InvalidSQL, "an index is in the namespace of its table: give its name without a namespace")
+		case raw == "(":
+			d.respellIndexColumns(i)
+			return d.translate()
 		}
 	}
-	if err := r.expect("on"); err != nil {
-		return nil, err
-	}
-	r.accept("only")
-	if s.Table, err = r.name("the name of a table"); err != nil {
-		return nil, err
-	}
-	if r.accept("using") && !r.accept("btree") {
-		return nil, r.fail(dberr.Unsupported, 0, "an index of the kind %s is not supported: all are btree", strings.ToUpper(r.raw(r.at(0))))
-	}
-	if s.Columns, err = r.indexColumns(); err != nil {
-		return nil, err
-	}
-	return s, r.indexEnd()
+	return d.translate()
 }
 
-// indexColumns reads the parenthesized list of an index.
-func (r *reader) indexColumns() (columns []IndexColumn, err error) {
-	if err := r.expectPunct("("); err != nil {
-		return nil, err
+// respellIndexColumns lets a reserved word name a column of an index, where PostgreSQL would read USER as a function.
+func (d *translator) respellIndexColumns(open int) {
+	for _, c := range d.listAt(open) {
+		if d.rawAt(c.from+1) != "(" {
+			d.forceName(c.from)
+		}
 	}
-	for {
-		c, err := r.indexColumn()
-		if err != nil {
+}
+
+func (d *translator) index(n *pg.IndexStmt) (_ Statement, err error) {
+	s := &CreateIndex{Source: d.source(), IfNotExists: n.GetIfNotExists(), IndexDefinition: IndexDefinition{Unique: n.GetUnique()}}
+	if n.GetIdxname() != "" {
+		if s.Name, err = d.declared("index", n.GetIdxname(), 2, catalog.CheckWrittenIndex); err != nil {
 			return nil, err
 		}
-		columns = append(columns, c)
-		if !r.acceptPunct(",") {
-			return columns, r.expectPunct(")")
-		}
 	}
+	if s.Table, err = d.relation(n.GetRelation()); err != nil {
+		return nil, err
+	}
+	if method := n.GetAccessMethod(); d.folded(method) != "btree" {
+		return nil, d.failAt(d.tokenOf(method, 2), dberr.Unsupported, "an index of the kind %s is not supported: all are btree",
+			strings.ToUpper(d.folded(method)))
+	}
+	s.Columns, err = d.indexColumns(n)
+	return s, err
 }
 
 // byteOrders are the operator classes that order texts as every index here does.
 var byteOrders = set("text_ops varchar_ops text_pattern_ops varchar_pattern_ops")
 
-func (r *reader) indexColumn() (c IndexColumn, err error) {
-	if next := r.raw(r.at(1)); r.raw(r.at(0)) == "(" || next != "," && next != ")" && r.at(1).kind == tokPunct || r.at(1).kind == tokOperator {
-		return c, r.fail(dberr.Unsupported, 0, "an index of an expression is not supported: give columns")
-	}
-	if c.Name, err = r.identifier("the name of a column"); err != nil {
-		return c, err
-	}
-	if r.word(0) == "collate" {
-		return c, r.fail(dberr.Unsupported, 0, "COLLATE is not supported: strings are ordered by their bytes")
-	}
-	if byteOrders[r.word(0)] {
-		r.pos++
-	} else if strings.HasSuffix(r.word(0), "_ops") {
-		return c, r.fail(dberr.Unsupported, 0, "the operator class %s is not supported", r.word(0))
-	}
-	if !r.accept("asc") {
-		c.Descending = r.accept("desc")
-	}
-	c.NullsFirst = c.Descending
-	switch {
-	case r.accept("nulls", "first"):
-		c.NullsFirst = true
-	case r.accept("nulls", "last"):
-		c.NullsFirst = false
-	}
-	return c, nil
-}
-
-// notInIndexes is what PostgreSQL lets follow the columns, and what to do instead.
-var notInIndexes = map[string]string{
-	"include":    "INCLUDE is not supported: leave it out, or add its columns at the end of the index's column list",
-	"where":      "a partial index (WHERE) is not supported: leave out the condition",
-	"with":       "an index has no parameters (WITH)",
-	"tablespace": "an index has no TABLESPACE: it is stored with its table",
-}
-
-// indexEnd reads what may follow the columns.
-func (r *reader) indexEnd() error {
-	if r.accept("nulls", "not", "distinct") {
-		return r.fail(dberr.Unsupported, -3, "NULLS NOT DISTINCT is not supported: NULL equals nothing")
-	}
-	r.accept("nulls", "distinct")
-	if text, ok := notInIndexes[r.word(0)]; ok {
-		return r.fail(dberr.Unsupported, 0, "%s", text)
-	}
-	if !r.done() {
-		return r.unexpected("the end of the statement")
-	}
-	return nil
-}
-
-func (r *reader) dropIndex() (Statement, error) {
-	s := &DropIndex{Source: r.source()}
-	r.pos += 2
-	r.accept("concurrently")
-	s.IfExists = r.ifExists()
-	for {
-		name, err := r.name("the name of an index")
-		if err != nil {
-			return nil, err
+func (d *translator) indexColumns(n *pg.IndexStmt) (columns []IndexColumn, err error) {
+	for _, param := range n.GetIndexParams() {
+		e := param.GetIndexElem()
+		if parts := stringsOf(e.GetOpclass()); len(parts) > 0 {
+			class, err := d.qualified(parts...)
+			if err != nil || !byteOrders[class.Name] || class.Namespace != "" && class.Namespace != "pg_catalog" {
+				return nil, d.failAt(d.tokenOf(parts[0], d.first), dberr.Unsupported, "the operator class %s is not supported", class)
+			}
 		}
-		if s.Indexes = append(s.Indexes, name); len(s.Indexes) > changesMax {
-			return nil, r.fail(dberr.LimitExceeded, -1, "DROP INDEX drops at most %d indexes at once", changesMax)
-		}
-		if !r.acceptPunct(",") {
-			break
-		}
+		c := IndexColumn{Name: d.folded(e.GetName()), Descending: e.GetOrdering() == pg.SortByDir_SORTBY_DESC}
+		c.NullsFirst = e.GetNullsOrdering() == pg.SortByNulls_SORTBY_NULLS_FIRST ||
+			c.Descending && e.GetNullsOrdering() != pg.SortByNulls_SORTBY_NULLS_LAST
+		columns = append(columns, c)
 	}
-	return r.dropEnd(s)
+	return columns, nil
 }
 
-func (r *reader) dropEnd(s *DropIndex) (Statement, error) {
-	if !r.accept("cascade") { // nothing depends on an index
-		r.accept("restrict")
+// uniqueColumns reads the list of ADD UNIQUE and takes it out. Unlike PostgreSQL's, it is the column list of an index,
+// with DESC and the like, and NULLS DISTINCT may follow it.
+func (d *translator) uniqueColumns(open int) ([]IndexColumn, error) {
+	end := d.afterParentheses(open)
+	if d.wordAt(end) == "nulls" {
+		end = len(d.tokens)
 	}
-	return r.end(s)
-}
-
-// constraintChange reads ALTER TABLE … ADD and DROP of a constraint; nil for any other change.
-func (r *reader) constraintChange(source Source, table ast.Name) (Statement, error) {
-	switch {
-	case r.word(0) == "add":
-		return r.addedConstraint(source, table)
-	case r.word(0) == "drop" && r.word(1) == "constraint" && r.at(2).kind != tokEnd:
-		r.pos += 2
-		s := &DropIndex{Source: source, Table: &table, IfExists: r.ifExists()}
-		name, err := r.identifier("the name of a constraint")
-		if err != nil {
-			return nil, err
-		}
-		if r.raw(r.at(0)) == "," {
-			return nil, r.fail(dberr.Unsupported, 0, "DROP CONSTRAINT must be the only action in its statement: use a separate statement for the other changes")
-		}
-		s.Indexes = []ast.Name{{Namespace: table.Namespace, Name: name}}
-		return r.dropEnd(s)
-	case r.word(0) == "rename" && r.word(1) == "constraint" && r.word(3) == "to":
-		return nil, r.fail(dberr.Unsupported, 0, "RENAME CONSTRAINT is not supported: drop it, and add it under the new name")
-	}
-	return nil, nil
-}
-
-func (r *reader) alterIndex() (Statement, error) {
-	s := &RenameIndex{Source: r.source()}
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	var err error
-	if s.Index, err = r.name("the name of an index"); err != nil {
+	d.respellIndexColumns(open)
+	stmt, err := d.parse("CREATE INDEX ON t", open, end)
+	if err != nil {
 		return nil, err
 	}
-	if !r.accept("rename", "to") {
-		return nil, r.fail(dberr.Unsupported, 0, "ALTER INDEX can only RENAME TO a new name")
-	}
-	if s.To, err = r.newName("index", catalog.CheckWrittenIndex); err != nil {
-		return nil, err
-	}
-	return r.end(s)
-}
-
-// addedConstraint reads ALTER TABLE … ADD [CONSTRAINT name] UNIQUE (…); nil when something else is added.
-func (r *reader) addedConstraint(source Source, table ast.Name) (Statement, error) {
-	s := &CreateIndex{Source: source, Table: table, Constraint: true, IndexDefinition: IndexDefinition{Unique: true}}
-	start := r.pos
-	r.pos++
-	var err error
-	if r.accept("constraint") {
-		if s.Name, err = r.newName("constraint", catalog.CheckWrittenIndex); err != nil {
-			return nil, err
-		}
-	}
-	if r.word(0) != "unique" || r.raw(r.at(1)) != "(" {
-		r.pos = start
-		return nil, nil
-	}
-	r.pos++
-	if s.Columns, err = r.indexColumns(); err != nil {
-		return nil, err
-	}
-	if r.raw(r.at(0)) == "," {
-		return nil, r.fail(dberr.Unsupported, 0, "ADD UNIQUE must be the only action in its statement")
-	}
-	return s, r.indexEnd()
+	columns, err := d.indexColumns(stmt.GetIndexStmt())
+	d.hide(open, end)
+	d.spelled[open] = "(c)"
+	return columns, err
 }
 
 // IndexColumnsText are the columns of an index as CREATE INDEX takes them.

@@ -3,34 +3,48 @@ package sqlfront
 import (
 	"encoding/json"
 	"maps"
+	"strconv"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
-func (r *reader) createNamespace() (Statement, error) {
-	s, schema := &CreateNamespace{Source: r.source()}, r.word(1) == "schema"
-	r.pos += 2
-	s.IfNotExists = r.ifNotExists()
-	var err error
-	if s.Namespace, err = r.newName("namespace", checkNamespaceName); err != nil {
-		return nil, err
+// spellAsSchema gives CREATE and DROP NAMESPACE the grammar of CREATE and DROP SCHEMA.
+func (d *translator) spellAsSchema() {
+	if d.wordAt(1) == "namespace" {
+		d.spelled[1] = "SCHEMA"
 	}
-	if schema && r.word(0) == "authorization" {
-		return nil, r.fail(dberr.Unsupported, 0, "AUTHORIZATION is not supported: namespaces are managed by the roles dba and system")
-	}
-	if r.accept("with") {
+}
+
+func (d *translator) createNamespace() (Statement, error) {
+	s, end := &CreateNamespace{Source: d.source()}, len(d.tokens)
+	d.spellAsSchema()
+	d.pos = 2
+	d.ifNotExists()
+	at := d.pos
+	if d.pos++; d.accept("with") {
+		end = at + 1
 		options := map[string]any{}
-		if err := r.namespaceOptions(options); err != nil {
+		err := d.namespaceOptions(options)
+		if err != nil {
 			return nil, err
 		}
 		maps.DeleteFunc(options, func(_ string, value any) bool { return value == nil })
 		if s.Options, err = optionsJSON(options); err != nil {
 			return nil, err
 		}
+		if _, err := d.end(s); err != nil {
+			return nil, err
+		}
 	}
-	return r.end(s)
+	stmt, err := d.parse("", 0, end)
+	if err != nil {
+		return nil, err
+	}
+	s.IfNotExists = stmt.GetCreateSchemaStmt().GetIfNotExists()
+	s.Namespace, err = d.declared("namespace", stmt.GetCreateSchemaStmt().GetSchemaname(), at, checkNamespaceName)
+	return s, err
 }
 
 // alterNamespace reads what follows ALTER NAMESPACE.
@@ -84,7 +98,7 @@ func (r *reader) namespaceOptions(options map[string]any) error {
 		if err := r.expectPunct("="); err != nil {
 			return err
 		}
-		d, err := (&tableReader{reader: r}).literal()
+		d, err := r.literal()
 		if err != nil {
 			return err
 		}
@@ -112,19 +126,41 @@ func (r *reader) namespaceOptions(options map[string]any) error {
 	}
 }
 
-func (r *reader) dropNamespace() (Statement, error) {
-	s, schema := &DropNamespace{Source: r.source()}, r.word(1) == "schema"
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	var err error
-	if s.Namespace, err = r.identifier("the name of a namespace"); err != nil {
-		return nil, err
+// literal reads a constant.
+func (r *reader) literal() (datum.Datum, error) {
+	switch {
+	case r.accept("true"):
+		return datum.Bool(true), nil
+	case r.accept("false"):
+		return datum.Bool(false), nil
+	case r.accept("null"):
+		return datum.Null, nil
+	case r.at(0).kind == tokString:
+		s, err := r.text("an option")
+		return datum.Text(s), err
 	}
-	if s.Cascade = r.accept("cascade"); schema && !s.Cascade {
-		r.accept("restrict")
-		s.Empty = true
+	sign := ""
+	if r.acceptPunct("-") {
+		sign = "-"
+	} else {
+		r.acceptPunct("+")
 	}
-	return r.end(s)
+	if r.at(0).kind != tokNumber {
+		return datum.Null, r.unexpected("a literal")
+	}
+	digits := sign + r.raw(r.at(0))
+	r.pos++
+	if v, err := strconv.ParseInt(digits, 10, 64); err == nil {
+		return datum.Int(v), nil
+	}
+	if d, err := datum.ParseDecimal(digits); err == nil {
+		return d, nil
+	}
+	d, err := datum.ParseText(catalog.Type{Kind: catalog.Double}, digits)
+	if err != nil {
+		return datum.Null, r.fail(dberr.InvalidSQL, -1, "%w", err)
+	}
+	return d, nil
 }
 
 // use reads USE [NAMESPACE] name and SET NAMESPACE name. USE namespace is the namespace of that name.

@@ -1,10 +1,16 @@
-// Package sqlfront turns SQL text into statements. Parse is given a request. Its text is cut into tokens, and limits on size, depth and count are
-// checked on these first (lexer.go), because no parser may be handed text that could exhaust its stack. PostgreSQL's own parser reads SELECT,
-// INSERT, UPDATE and DELETE (query.go, package ast). All other statements are read by a small recursive-descent parser over the same tokens:
-// reader.go has its steps, and a new statement is a type and a method of the reader that parse.go calls by the first words.
-// Nothing is looked up here: rights, tables and types are the business of access, ddl, dml and planner.
+// Package sqlfront turns SQL text into statements. Parse is given a request. Its text is cut into tokens, and limits on
+// size, depth and count are checked on these first (lexer.go), because no parser may be handed text that could exhaust
+// its stack. The first words of a statement then decide who reads it:
 //
-// It is one package because the grammars of all statements are methods of one reader: apart, they would need each of its thirty steps exported.
+//	SELECT, INSERT, UPDATE, DELETE, TRUNCATE, COPY   PostgreSQL's parser (query.go, package ast)
+//	DDL that PostgreSQL has                          PostgreSQL's parser, after KalamDB's own clauses are taken out
+//	                                                 (translate.go, respell.go; clauses.go lists what is implemented)
+//	topics, storages, accounts, jobs, backups        a small recursive-descent reader over the tokens (reader.go)
+//
+// Nothing is looked up here: privileges, tables and types are the business of access, ddl, dml and the planner.
+//
+// It is one package because all statements share the tokens and the steps of one reader: apart, they would need each
+// of its thirty steps exported.
 package sqlfront
 
 import (
@@ -127,12 +133,8 @@ func (r *reader) statement() (Statement, error) {
 	switch first {
 	case "select", "with", "values", "insert", "update", "delete", "truncate":
 		return r.query()
-	case "create":
-		return r.create()
-	case "drop":
-		return r.drop()
-	case "alter":
-		return r.alter()
+	case "create", "drop", "alter":
+		return r.definition()
 	case "use":
 		return r.use()
 	case "set":
@@ -185,20 +187,53 @@ func (r *reader) statement() (Statement, error) {
 	return r.other()
 }
 
-func (r *reader) alter() (Statement, error) {
-	switch {
-	case r.isView():
-		return r.alterView()
-	case r.word(1) == "type":
-		return newTranslator(r).translate()
-	case r.word(1) == "table":
-		return r.alterTable()
-	case r.word(1) == "index":
-		return r.alterIndex()
-	case r.word(1) == "policy":
-		return r.alterPolicy()
-	case r.word(1) == "topic":
+// kindModifiers may stand between the verb of a DDL statement and the kind of its object.
+var kindModifiers = set(`or replace unique temp temporary global local unlogged materialized recursive`)
+
+// objectKind is the word that says what CREATE, ALTER or DROP is about.
+func (r *reader) objectKind() string {
+	if tableKinds[r.wordAt(1)] != 0 && r.wordAt(2) == "table" && r.wordAt(0) != "alter" {
+		return "table"
+	}
+	i := 1
+	for kindModifiers[r.wordAt(i)] {
+		i++
+	}
+	return r.wordAt(i)
+}
+
+// definition reads CREATE, ALTER and DROP.
+func (r *reader) definition() (Statement, error) {
+	kind := r.objectKind()
+	for i := 1; kind == "view" && r.word(i) != "view"; i++ {
+		if why := viewKinds[r.word(i)]; why != "" {
+			return nil, r.fail(dberr.Unsupported, i, "%s", why)
+		}
+	}
+	if read := postgresDDL[r.word(0)+" "+kind]; read != nil {
+		s, err := read(newTranslator(r))
+		if err != nil {
+			return nil, err
+		}
+		return s, nil
+	}
+	switch r.word(0) + " " + r.word(1) {
+	case "create topic":
+		return r.createTopic()
+	case "alter topic":
 		return r.alterTopic()
+	case "drop topic":
+		return r.dropTopic()
+	case "create user":
+		return r.createUser()
+	case "drop user":
+		return r.dropUser()
+	case "create storage":
+		return r.createStorage()
+	case "drop storage":
+		return r.dropStorage()
+	}
+	switch {
 	case r.accept("alter", "user"), r.accept("alter", "role"):
 		return r.alterUser()
 	case r.accept("alter", "namespace"):
@@ -207,6 +242,31 @@ func (r *reader) alter() (Statement, error) {
 		return r.alterStorage()
 	}
 	return r.other()
+}
+
+// postgresDDL has the statements that PostgreSQL's parser reads. Each function first respells KalamDB's own clauses.
+var postgresDDL = map[string]func(*translator) (Statement, error){
+	"create table":     (*translator).createTable,
+	"alter table":      (*translator).alterTable,
+	"drop table":       func(d *translator) (Statement, error) { d.tableKind(); return d.translate() },
+	"create index":     (*translator).createIndex,
+	"alter index":      (*translator).translate,
+	"drop index":       (*translator).translate,
+	"create view":      (*translator).createView,
+	"alter view":       (*translator).translate,
+	"drop view":        (*translator).translate,
+	"create policy":    (*translator).policy,
+	"alter policy":     (*translator).policy,
+	"drop policy":      (*translator).translate,
+	"create schema":    (*translator).createNamespace,
+	"drop schema":      (*translator).translate,
+	"create namespace": (*translator).createNamespace,
+	"drop namespace":   func(d *translator) (Statement, error) { d.spellAsSchema(); return d.translate() },
+	"create type":      (*translator).translate,
+	"alter type":       (*translator).translate,
+	"drop type":        (*translator).translate,
+	"create database":  (*translator).translate,
+	"drop database":    (*translator).translate,
 }
 
 // storage reads STORAGE FLUSH, COMPACT and CHECK.
@@ -256,54 +316,6 @@ func (r *reader) other() (Statement, error) {
 		return nil, r.fail(dberr.InvalidSQL, 0, "%s %s is not allowed", strings.ToUpper(first), strings.ToUpper(second))
 	}
 	return nil, r.fail(dberr.InvalidSQL, 0, "%s is not allowed", strings.ToUpper(first))
-}
-
-func (r *reader) create() (Statement, error) {
-	switch second, third := r.word(1), r.word(2); {
-	case r.isView():
-		return r.createView()
-	case second == "type", second == "database":
-		return newTranslator(r).translate()
-	case second == "namespace", second == "schema":
-		return r.createNamespace()
-	case second == "table", (second == "user" || second == "shared" || second == "stream") && third == "table":
-		return r.createTable()
-	case second == "index", second == "unique" && third == "index":
-		return r.createIndex()
-	case second == "policy":
-		return r.createPolicy()
-	case second == "topic":
-		return r.createTopic()
-	case second == "user":
-		return r.createUser()
-	case second == "storage":
-		return r.createStorage()
-	}
-	return r.other()
-}
-
-func (r *reader) drop() (Statement, error) {
-	switch second, third := r.word(1), r.word(2); {
-	case r.isView():
-		return r.dropView()
-	case second == "type", second == "database":
-		return newTranslator(r).translate()
-	case second == "namespace", second == "schema":
-		return r.dropNamespace()
-	case second == "table", (second == "user" || second == "shared" || second == "stream") && third == "table":
-		return r.dropTable()
-	case second == "index":
-		return r.dropIndex()
-	case second == "policy":
-		return r.dropPolicy()
-	case second == "topic":
-		return r.dropTopic()
-	case second == "user":
-		return r.dropUser()
-	case second == "storage":
-		return r.dropStorage()
-	}
-	return r.other()
 }
 
 // transaction reads BEGIN, COMMIT and ROLLBACK in their spellings.

@@ -54,38 +54,29 @@ func (*ShowPolicies) Command() string { return "SHOW POLICIES" }
 var policyCommands = map[string]catalog.PolicyCommand{"all": catalog.PolicyAll, "select": catalog.PolicySelect, "insert": catalog.PolicyInsert,
 	"update": catalog.PolicyUpdate, "delete": catalog.PolicyDelete}
 
-func (r *reader) createPolicy() (Statement, error) {
-	s := &CreatePolicy{Source: r.source(), Policy: catalog.Policy{Command: catalog.PolicyAll}}
-	r.pos += 2
+// policy reads CREATE POLICY and ALTER POLICY.
+func (d *translator) policy() (Statement, error) {
+	for i := 0; i < len(d.tokens); {
+		word := d.wordAt(i)
+		if i++; word == "using" || word == "check" {
+			i = d.maskCondition(i)
+		}
+	}
+	return d.translate()
+}
+
+func (d *translator) createPolicy(n *pg.CreatePolicyStmt) (_ Statement, err error) {
+	s := &CreatePolicy{Source: d.source(), Policy: catalog.Policy{Command: policyCommands[n.GetCmdName()],
+		Restrictive: !n.GetPermissive(), Roles: d.policyRoles(n.GetRoles())}}
 	p := &s.Policy
-	var err error
-	if p.Name, err = r.newName("policy", catalog.CheckWrittenPolicy); err != nil {
+	if p.Name, err = d.declared("policy", n.GetPolicyName(), 2, catalog.CheckWrittenPolicy); err != nil {
 		return nil, err
 	}
-	if s.On, err = r.onTable(); err != nil {
+	if s.On, err = d.relation(n.GetTable()); err != nil {
 		return nil, err
 	}
-	if r.accept("as") && !r.accept("permissive") {
-		if err := r.expect("restrictive"); err != nil {
-			return nil, err
-		}
-		p.Restrictive = true
-	}
-	if r.accept("for") {
-		known := false
-		if p.Command, known = policyCommands[r.word(0)]; !known {
-			return nil, r.unexpected("ALL, SELECT, INSERT, UPDATE or DELETE")
-		}
-		r.pos++
-	}
-	if p.Roles, err = r.policyRoles(); err != nil {
-		return nil, err
-	}
-	using, check, err := r.policyConditions()
+	using, check, err := d.policyConditions(n.GetQual(), n.GetWithCheck())
 	if err != nil {
-		return nil, err
-	}
-	if err := CheckPolicyParts(p.Command, using != nil, check != nil); err != nil {
 		return nil, err
 	}
 	if using != nil {
@@ -94,7 +85,19 @@ func (r *reader) createPolicy() (Statement, error) {
 	if check != nil {
 		p.Check = *check
 	}
-	return r.end(s)
+	return s, CheckPolicyParts(p.Command, using != nil, check != nil)
+}
+
+func (d *translator) alterPolicy(n *pg.AlterPolicyStmt) (_ Statement, err error) {
+	s := &AlterPolicy{Source: d.source(), Name: d.asWritten(n.GetPolicyName()), Roles: d.policyRoles(n.GetRoles())}
+	if s.On, err = d.relation(n.GetTable()); err != nil {
+		return nil, err
+	}
+	s.Using, s.Check, err = d.policyConditions(n.GetQual(), n.GetWithCheck())
+	if err == nil && s.Roles == nil && s.Using == nil && s.Check == nil {
+		err = d.failAt(len(d.tokens), dberr.InvalidSQL, "expected RENAME TO, TO, USING or WITH CHECK at the end")
+	}
+	return s, err
 }
 
 // CheckPolicyParts refuses conditions that a policy for a command cannot have.
@@ -108,67 +111,36 @@ func CheckPolicyParts(c catalog.PolicyCommand, using, check bool) error {
 	return nil
 }
 
-func (r *reader) onTable() (ast.Name, error) {
-	if err := r.expect("on"); err != nil {
-		return ast.Name{}, err
-	}
-	return r.name("the name of a table")
-}
-
 // policyRoles reads TO role, …; nil without it, and for PUBLIC an empty list.
-func (r *reader) policyRoles() ([]string, error) {
-	if !r.accept("to") {
-		return nil, nil
+func (d *translator) policyRoles(list []*pg.Node) (roles []string) {
+	for _, n := range list {
+		switch role := n.GetRoleSpec(); {
+		case role.GetLocation() < 0: // the parser's default
+		case role.GetRoletype() == pg.RoleSpecType_ROLESPEC_PUBLIC:
+			return []string{}
+		case role.GetRoletype() == pg.RoleSpecType_ROLESPEC_CSTRING:
+			roles = append(roles, d.asWritten(role.GetRolename()))
+		default: // CURRENT_USER and its relatives are ordinary names here
+			roles = append(roles, d.wordAt(d.tokenAt(role.GetLocation())))
+		}
 	}
-	roles := []string{}
-	for public := false; ; {
-		if r.accept("public") {
-			public = true
-		} else {
-			role, err := r.written("a role, an account or PUBLIC")
+	slices.Sort(roles)
+	return slices.Compact(roles)
+}
+
+// policyConditions returns the texts of USING and WITH CHECK; nil for a missing clause.
+func (d *translator) policyConditions(usingNode, checkNode *pg.Node) (using, check *string, err error) {
+	var texts [2]*string
+	for i, n := range []*pg.Node{usingNode, checkNode} {
+		if n != nil {
+			e, err := d.unmask(n)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
-			roles = append(roles, role)
-		}
-		if !r.acceptPunct(",") {
-			if public {
-				return []string{}, nil
-			}
-			slices.Sort(roles)
-			return slices.Compact(roles), nil
+			texts[i] = &e.Text
 		}
 	}
-}
-
-// policyConditions reads USING (…) and WITH CHECK (…).
-func (r *reader) policyConditions() (using, check *string, err error) {
-	text := func() (*string, error) {
-		e, err := r.condition()
-		if err != nil {
-			return nil, err
-		}
-		return &e.Text, nil
-	}
-	if r.accept("using") {
-		if using, err = text(); err != nil {
-			return nil, nil, err
-		}
-	}
-	if r.accept("with", "check") {
-		check, err = text()
-	}
-	return using, check, err
-}
-
-// condition reads a condition in parentheses.
-func (r *reader) condition() (*Expression, error) {
-	from, end := r.pos+1, r.closing(r.pos)
-	if r.raw(r.at(0)) != "(" || end < 0 {
-		return nil, r.unexpected(`a condition in parentheses`)
-	}
-	r.pos = end + 1
-	return r.expression(from, end)
+	return texts[0], texts[1], nil
 }
 
 // ParseCondition reads a condition on the rows of a table as the catalog keeps it. It is the result of the SELECT that the tree is.
@@ -280,51 +252,6 @@ func parseCondition(request string, tokens []token) (*ast.Tree, error) {
 	return tree, tree.WriteOutRows()
 }
 
-func (r *reader) alterPolicy() (Statement, error) {
-	s := &AlterPolicy{Source: r.source()}
-	r.pos += 2
-	var err error
-	if s.Name, err = r.written("the name of a policy"); err != nil {
-		return nil, err
-	}
-	if s.On, err = r.onTable(); err != nil {
-		return nil, err
-	}
-	if r.accept("rename", "to") {
-		if s.To, err = r.newName("policy", catalog.CheckWrittenPolicy); err != nil {
-			return nil, err
-		}
-		return r.end(s)
-	}
-	if s.Roles, err = r.policyRoles(); err != nil {
-		return nil, err
-	}
-	if s.Using, s.Check, err = r.policyConditions(); err != nil {
-		return nil, err
-	}
-	if s.Roles == nil && s.Using == nil && s.Check == nil {
-		return nil, r.unexpected("RENAME TO, TO, USING or WITH CHECK")
-	}
-	return r.end(s)
-}
-
-func (r *reader) dropPolicy() (Statement, error) {
-	s := &DropPolicy{Source: r.source()}
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	var err error
-	if s.Name, err = r.written("the name of a policy"); err != nil {
-		return nil, err
-	}
-	if s.On, err = r.onTable(); err != nil {
-		return nil, err
-	}
-	if !r.accept("cascade") { // nothing depends on a policy
-		r.accept("restrict")
-	}
-	return r.end(s)
-}
-
 func (r *reader) showPolicies(src Source) (Statement, error) {
 	s := &ShowPolicies{Source: src}
 	if r.accept("on") || r.accept("from") || r.accept("for") {
@@ -334,22 +261,6 @@ func (r *reader) showPolicies(src Source) (Statement, error) {
 		}
 	}
 	return r.end(s)
-}
-
-// rowSecurity reads what follows ALTER TABLE table: ENABLE, DISABLE or FORCE ROW LEVEL SECURITY. ok is false when something else does.
-func (r *reader) rowSecurity() (to catalog.RowSecurity, ok bool, err error) {
-	is := func(words ...string) bool { return r.accept(append(words, "row", "level", "security")...) }
-	switch {
-	case is("enable"):
-		return catalog.RowSecurityEnabled, true, nil
-	case is("disable"):
-		return catalog.RowSecurityDisabled, true, nil
-	case is("force"): // it always is
-		return catalog.RowSecurityUnset, true, nil
-	case is("no", "force"):
-		return 0, true, r.fail(dberr.Unsupported, -5, "policies are always forced: the roles user and service are subject to those of their own tables, too")
-	}
-	return 0, false, nil
 }
 
 // PolicyText is the statement that makes a policy.

@@ -33,11 +33,7 @@ func (r *reader) written(what string) (string, error) {
 // newName reads the name that something gets, a table, column or namespace. In quotes it may be a keyword.
 func (r *reader) newName(what string, check func(name string) error) (string, error) {
 	quoted := r.at(0).kind == tokQuoted
-	article := "a "
-	if what == "index" {
-		article = "an "
-	}
-	name, err := r.written("the name of " + article + what)
+	name, err := r.written("the name of a " + what)
 	if err != nil {
 		return "", err
 	}
@@ -326,9 +322,6 @@ func checkColumnName(name string) error {
 	}
 	return catalog.CheckWrittenColumn(name)
 }
-
-// checkTableName checks the name that a table gets.
-func checkTableName(name string) error { return catalog.CheckWrittenName("table", name) }
 
 // checkNamespaceName checks the name that a namespace gets.
 func checkNamespaceName(name string) error {

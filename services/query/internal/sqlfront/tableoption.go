@@ -15,11 +15,14 @@ const (
 	flushSecondsMax = 86_400
 )
 
-// clauses reads what follows the column list, in any order, each at most once.
+// ownClauses are the first words of the clauses that clause reads.
+var ownClauses = set(`using with storage flush ttl retention ephemeral max_buffer table_type owner_id use_user_storage partition`)
+
+// clauses reads KalamDB's clauses after the column list, in any order, each at most once. Anything else is left to
+// PostgreSQL's parser.
 func (t *tableReader) clauses() error {
-	seen := map[string]bool{}
-	for !t.done() {
-		clause := t.word(0)
+	from, seen := t.pos, map[string]bool{}
+	for clause := t.word(0); ownClauses[clause]; clause = t.word(0) {
 		if seen[clause] {
 			return t.fail(dberr.InvalidSQL, 0, "the clause %s is given twice", strings.ToUpper(clause))
 		}
@@ -28,6 +31,7 @@ func (t *tableReader) clauses() error {
 			return err
 		}
 	}
+	t.hide(from, t.pos)
 	return nil
 }
 
@@ -71,8 +75,6 @@ func (t *tableReader) clause(clause string) (err error) {
 	case "partition":
 		t.pos++
 		err = t.partitionBy()
-	default:
-		return t.unexpected("a clause of CREATE TABLE")
 	}
 	return err
 }
@@ -88,13 +90,17 @@ func (t *tableReader) partitionBy() error {
 	if err := t.expect("hash"); err != nil {
 		return err
 	}
-	columns, err := t.columnList()
+	t.partitionAt = t.pos + 1
+	columns := t.listAt(t.pos)
+	if len(columns) != 1 || columns[0].to > t.partitionAt+2 || columns[0].to == t.partitionAt+2 && t.word(2) != "asc" {
+		return t.fail(dberr.Unsupported, 0, "PARTITION BY HASH takes one column, in parentheses")
+	}
+	t.pos++
+	column, err := t.identifier("the name of a column")
 	if err != nil {
 		return err
 	}
-	if len(columns) != 1 {
-		return t.fail(dberr.Unsupported, -1, "PARTITION BY HASH takes one column")
-	}
+	t.pos = t.afterParentheses(t.partitionAt - 1)
 	if err := t.expect("partitions"); err != nil {
 		return err
 	}
@@ -105,7 +111,7 @@ func (t *tableReader) partitionBy() error {
 	if n > partition.Max {
 		return t.fail(dberr.InvalidSQL, -1, "PARTITIONS %d: a table has 1 to %d partitions", n, partition.Max)
 	}
-	t.s.PartitionBy, t.s.Partitions = t.s.Columns[columns[0]].Name, uint32(n)
+	t.s.PartitionBy, t.s.Partitions = column, uint32(n)
 	return nil
 }
 
@@ -271,7 +277,10 @@ var tableOptions = map[string]func(t *tableReader) error{
 		t.s.Options.TTLSeconds, err = t.positive("TTL_SECONDS")
 		return err
 	},
-	"access_level": (*tableReader).accessLevel,
+	"access_level": func(t *tableReader) (err error) {
+		t.s.Access, err = t.accessLevel()
+		return err
+	},
 	"deleted_retention_hours": func(t *tableReader) (err error) {
 		t.s.Options.DeletedRetentionHours, err = t.count("DELETED_RETENTION_HOURS")
 		t.s.Options.ForgetDeleted = t.s.Options.DeletedRetentionHours == 0
@@ -317,18 +326,17 @@ func (t *tableReader) badFlushPolicy(text string) error {
 		text, flushRowsMax, flushSecondsMax)
 }
 
-func (t *tableReader) accessLevel() error {
-	word, err := t.nameOrText("an access level")
+func (r *reader) accessLevel() (catalog.AccessLevel, error) {
+	word, err := r.nameOrText("an access level")
 	if err != nil {
-		return err
+		return 0, err
 	}
 	for _, level := range []catalog.AccessLevel{catalog.AccessPublic, catalog.AccessPrivate, catalog.AccessRestricted, catalog.AccessDBA} {
 		if strings.EqualFold(word, level.String()) {
-			t.s.Access = level
-			return nil
+			return level, nil
 		}
 	}
-	return t.fail(dberr.InvalidSQL, -1, "unknown access level %.32q: use PUBLIC, PRIVATE, RESTRICTED or DBA", word)
+	return 0, r.fail(dberr.InvalidSQL, -1, "unknown access level %.32q: use PUBLIC, PRIVATE, RESTRICTED or DBA", word)
 }
 
 func (t *tableReader) compression() error {

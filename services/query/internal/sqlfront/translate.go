@@ -26,6 +26,8 @@ type translator struct {
 	// names are the names for which the parser gets a placeholder. It would cut long ones, and its tree does not say
 	// whether a name was quoted.
 	names []writtenName
+	// masked has the end of each masked expression, by its first token.
+	masked map[int]int
 	// starts are the offsets of the tokens from first on in the text that was parsed last.
 	starts []int
 	first  int
@@ -49,7 +51,7 @@ const (
 )
 
 func newTranslator(r *reader) *translator {
-	d := &translator{reader: r, spelled: make([]string, len(r.tokens))}
+	d := &translator{reader: r, spelled: make([]string, len(r.tokens)), masked: map[int]int{}}
 	for i, t := range r.tokens {
 		switch raw := r.raw(t); {
 		case t.kind == tokQuoted:
@@ -69,13 +71,19 @@ func (d *translator) spellAsName(i int, name string) {
 	d.names = append(d.names, writtenName{text: name, token: i})
 }
 
-// translate parses the whole statement and returns it in KalamDB's terms.
+// translate reads a statement that needs no more respelling.
 func (d *translator) translate() (Statement, error) {
 	stmt, err := d.parse("", 0, len(d.tokens))
 	if err != nil {
 		return nil, err
 	}
 	switch n := stmt.GetNode().(type) {
+	case *pg.Node_IndexStmt:
+		return d.index(n.IndexStmt)
+	case *pg.Node_CreatePolicyStmt:
+		return d.createPolicy(n.CreatePolicyStmt)
+	case *pg.Node_AlterPolicyStmt:
+		return d.alterPolicy(n.AlterPolicyStmt)
 	case *pg.Node_CreateEnumStmt:
 		return d.createEnum(n.CreateEnumStmt)
 	case *pg.Node_AlterEnumStmt:
@@ -86,15 +94,17 @@ func (d *translator) translate() (Statement, error) {
 		return &DropDatabase{Source: d.source(), Database: d.folded(n.DropdbStmt.GetDbname()),
 			IfExists: n.DropdbStmt.GetMissingOk(), Force: len(n.DropdbStmt.GetOptions()) > 0}, nil
 	case *pg.Node_RenameStmt:
-		return d.renameType(n.RenameStmt)
+		return d.rename(n.RenameStmt)
 	case *pg.Node_DropStmt:
-		return d.dropTypes(n.DropStmt)
+		return d.drop(n.DropStmt)
 	}
-	return nil, d.failAt(0, dberr.Unsupported, "this form of %s is not supported", d.command())
+	return nil, d.refuse(0, "")
 }
 
-// command is the first two words of the statement.
-func (d *translator) command() string { return strings.ToUpper(d.wordAt(0) + " " + d.wordAt(1)) }
+// command is the verb of the statement and the kind of its object.
+func (d *translator) command() string {
+	return strings.ToUpper(d.wordAt(0) + " " + d.objectKind())
+}
 
 // parse gives prefix and the tokens from to before to to PostgreSQL's parser, and checks the tree.
 //
@@ -264,6 +274,20 @@ func (d *translator) qualified(parts ...string) (ast.Name, error) {
 		strings.Join(names, "."))
 }
 
+// relation is the name of a table, view or index.
+func (d *translator) relation(n *pg.RangeVar) (ast.Name, error) {
+	parts := []string{n.GetCatalogname(), n.GetSchemaname(), n.GetRelname()}
+	return d.qualified(slices.DeleteFunc(parts, func(s string) bool { return s == "" })...)
+}
+
+// newRelation is relation for a table or view that is created. written is its own name as it was written.
+func (d *translator) newRelation(what string, n *pg.RangeVar) (name ast.Name, written string, err error) {
+	if name, err = d.relation(n); err == nil {
+		written, err = d.declared(what, n.GetRelname(), d.tokenAt(n.GetLocation()), checkName(what))
+	}
+	return name, written, err
+}
+
 // stringsOf returns the values of a list of String nodes.
 func stringsOf(list []*pg.Node) []string {
 	out := make([]string, len(list))
@@ -281,6 +305,8 @@ func (d *translator) optionValue(o *pg.DefElem) string {
 			return name.text
 		}
 		return v.String_.GetSval()
+	case *pg.Node_TypeName: // a bare word
+		return d.asWritten(v.TypeName.GetNames()[len(v.TypeName.GetNames())-1].GetString_().GetSval())
 	case *pg.Node_Integer:
 		return strconv.Itoa(int(v.Integer.GetIval()))
 	case *pg.Node_Float:

@@ -2,6 +2,7 @@ package sqlfront
 
 import (
 	"slices"
+	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
@@ -58,118 +59,79 @@ var viewKinds = map[string]string{
 	"recursive":    "CREATE RECURSIVE VIEW is not supported: write CREATE VIEW … AS WITH RECURSIVE …",
 }
 
-// isView reports whether a statement that begins with CREATE, ALTER or DROP is about a view.
-func (r *reader) isView() bool {
-	at := 1
-	if r.word(1) == "or" && r.word(2) == "replace" {
-		at = 3
+func (d *translator) createView() (Statement, error) {
+	s := &CreateView{Source: d.source()}
+	for !d.accept("view") {
+		d.pos++
 	}
-	for viewKinds[r.word(at)] != "" {
-		at++
+	if s.IfNotExists = d.ifNotExists(); s.IfNotExists {
+		d.hide(d.pos-3, d.pos)
 	}
-	return r.word(at) == "view"
-}
-
-func (r *reader) createView() (Statement, error) {
-	s := &CreateView{Source: r.source()}
-	r.pos++
-	s.OrReplace = r.accept("or", "replace")
-	if why := viewKinds[r.word(0)]; why != "" {
-		return nil, r.fail(dberr.Unsupported, 0, "%s", why)
-	}
-	r.pos++
-	s.IfNotExists = r.ifNotExists()
-	if s.IfNotExists && s.OrReplace {
-		return nil, r.fail(dberr.InvalidSQL, -1, "OR REPLACE and IF NOT EXISTS exclude each other")
-	}
-	var err error
-	if s.View, s.Written, err = r.newQualified("view"); err != nil {
+	at := d.pos - 1
+	if _, err := d.name("the name of a view"); err != nil {
 		return nil, err
 	}
-	if r.acceptPunct("(") {
-		if s.Columns, err = r.viewColumns(); err != nil {
+	for !d.done() && !d.accept("as") {
+		d.pos = max(d.pos+1, d.afterParentheses(d.pos))
+	}
+	if !d.done() { // the query is parsed by itself
+		d.hide(d.pos, len(d.tokens))
+		d.spelled[d.pos] = "SELECT"
+	}
+	stmt, err := d.parse("", 0, len(d.tokens))
+	if err != nil {
+		return nil, err
+	}
+	n := stmt.GetViewStmt()
+	if s.OrReplace = n.GetReplace(); s.OrReplace && s.IfNotExists {
+		return nil, d.failAt(at, dberr.InvalidSQL, "OR REPLACE and IF NOT EXISTS exclude each other")
+	}
+	if s.View, s.Written, err = d.newRelation("view", n.GetView()); err != nil {
+		return nil, err
+	}
+	if s.Columns, err = d.viewColumns(n.GetAliases(), at); err != nil {
+		return nil, err
+	}
+	for _, o := range n.GetOptions() {
+		if err := d.checkViewOption(o.GetDefElem()); err != nil {
 			return nil, err
 		}
 	}
-	if r.accept("with") {
-		if err := r.viewOptions(); err != nil {
-			return nil, err
-		}
-	}
-	if err := r.expect("as"); err != nil {
-		return nil, err
-	}
-	if r.done() {
-		return nil, r.unexpected("a SELECT")
-	}
-	return s, r.viewQuery(s)
+	return s, d.viewQuery(s)
 }
 
-// newQualified reads [namespace.]name of something that is made; written has the letters of the name.
-func (r *reader) newQualified(what string) (name ast.Name, written string, err error) {
-	if name, err = r.name("the name of a " + what); err != nil {
-		return name, "", err
-	}
-	r.pos-- // the last of the names is its own
-	written, err = r.newName(what, func(name string) error { return catalog.CheckWrittenName(what, name) })
-	return name, written, err
-}
-
-func (r *reader) viewColumns() (names []string, err error) {
-	for {
-		name, err := r.newName("column", checkColumnName)
+func (d *translator) viewColumns(list []*pg.Node, from int) (names []string, err error) {
+	seen := map[string]bool{}
+	for _, column := range stringsOf(list) {
+		name, err := d.declared("column", column, from, checkColumnName)
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(names, func(other string) bool { return catalog.SameName(other, name) }) {
-			return nil, r.fail(dberr.InvalidSQL, -1, "column \"%s\" specified more than once", name)
+		if seen[catalog.FoldName(name)] {
+			return nil, d.failAt(d.tokenOf(column, from), dberr.InvalidSQL, "column \"%s\" specified more than once", name)
 		}
+		seen[catalog.FoldName(name)] = true
 		names = append(names, name)
-		if r.acceptPunct(")") {
-			return names, nil
-		}
-		if err := r.expectPunct(","); err != nil {
-			return nil, err
-		}
 	}
+	return names, nil
 }
 
-// viewOptions reads (security_invoker [= true], …). It is how all views are, so that alone can be asked for.
-func (r *reader) viewOptions() error {
-	if err := r.expectPunct("("); err != nil {
-		return err
+var trueWords, falseWords = set("true on yes 1"), set("false off no 0")
+
+// checkViewOption accepts only the values that hold for all views.
+func (d *translator) checkViewOption(o *pg.DefElem) error {
+	at, value := d.tokenAt(o.GetLocation()), strings.ToLower(d.optionValue(o))
+	switch name, on := d.folded(o.GetDefname()), o.GetArg() == nil || trueWords[value]; {
+	case name != "security_invoker" && name != "security_barrier":
+		return d.failAt(at, dberr.Unsupported, "the option %s of views is not supported", name)
+	case !on && !falseWords[value]:
+		return d.failAt(at, dberr.InvalidSQL, "option %s takes true or false", name)
+	case name == "security_invoker" && !on:
+		return d.failAt(at, dberr.Unsupported, "security_invoker = false is not supported: a view always runs with the privileges of its reader")
+	case name == "security_barrier" && on:
+		return d.failAt(at, dberr.Unsupported, "security_barrier is not supported: a view hides no rows from readers of its tables; policies do")
 	}
-	for {
-		at := r.pos
-		name, err := r.identifier("the name of an option")
-		if err != nil {
-			return err
-		}
-		on := true
-		if r.acceptPunct("=") {
-			if on, err = r.boolean(name); err != nil {
-				return err
-			}
-		}
-		switch name {
-		case "security_invoker":
-			if !on {
-				return r.fail(dberr.Unsupported, at-r.pos, "security_invoker = false is not supported: a view always runs with the privileges of its reader")
-			}
-		case "security_barrier":
-			if on {
-				return r.fail(dberr.Unsupported, at-r.pos, "security_barrier is not supported: a view hides no rows from readers of its tables; policies do")
-			}
-		default:
-			return r.fail(dberr.Unsupported, at-r.pos, "the option %s of views is not supported", name)
-		}
-		if r.acceptPunct(")") {
-			return nil
-		}
-		if err := r.expectPunct(","); err != nil {
-			return err
-		}
-	}
+	return nil
 }
 
 // viewQuery reads what stands behind AS.
@@ -206,59 +168,6 @@ func (r *reader) viewQuery(s *CreateView) error {
 		return true
 	})
 	return nil
-}
-
-func (r *reader) alterView() (Statement, error) {
-	s := &AlterView{Source: r.source()}
-	if why := viewKinds[r.word(1)]; why != "" {
-		return nil, r.fail(dberr.Unsupported, 1, "%s", why)
-	}
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	var err error
-	if s.View, err = r.name("the name of a view"); err != nil {
-		return nil, err
-	}
-	if !r.accept("rename") {
-		return nil, r.fail(dberr.Unsupported, 0, "ALTER VIEW supports only RENAME [COLUMN … ] TO: use CREATE OR REPLACE VIEW for other changes")
-	}
-	if r.accept("to") {
-		s.To, err = r.newName("view", func(name string) error { return catalog.CheckWrittenName("view", name) })
-	} else {
-		r.accept("column")
-		if s.Column, err = r.identifier("the name of a column"); err == nil {
-			err = r.expect("to")
-		}
-		if err == nil {
-			s.To, err = r.newName("column", checkColumnName)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return r.end(s)
-}
-
-func (r *reader) dropView() (Statement, error) {
-	s := &DropView{Source: r.source()}
-	if why := viewKinds[r.word(1)]; why != "" {
-		return nil, r.fail(dberr.Unsupported, 1, "%s", why)
-	}
-	r.pos += 2
-	s.IfExists = r.ifExists()
-	for {
-		name, err := r.name("the name of a view")
-		if err != nil {
-			return nil, err
-		}
-		if s.Views = append(s.Views, name); !r.acceptPunct(",") {
-			break
-		}
-	}
-	if s.Cascade = r.accept("cascade"); !s.Cascade {
-		r.accept("restrict")
-	}
-	return r.end(s)
 }
 
 // ParseView reads the query of a view as the catalog keeps it.
