@@ -32,7 +32,10 @@ const clusterService = "/cluster.v1."
 
 // takesLong reports whether a call takes as long as its work does: asking another replica meanwhile would not make it
 // faster, and ending it would throw away what it has done. Its caller bounds it.
-func takesLong(method string) bool {
+func takesLong(method string, args any) bool {
+	if change, ok := args.(*storagev1.ChangeRowsRequest); ok {
+		return change.GetLong()
+	}
 	switch method {
 	case storagev1.StorageService_Flush_FullMethodName, storagev1.StorageService_Compact_FullMethodName,
 		storagev1.StorageService_DescribeBackup_FullMethodName, storagev1.StorageService_CheckRestoreUser_FullMethodName,
@@ -65,6 +68,17 @@ func repeatable(args any) any {
 	return req
 }
 
+// resent is a request as it is sent again. If a statement finds no rows now, its earlier attempt must not find some later.
+func resent(args any) any {
+	req, ok := args.(*storagev1.ChangeRowsRequest)
+	if !ok || req.GetWrite() == nil || req.GetWrite().GetFence() {
+		return args
+	}
+	req = proto.CloneOf(req)
+	req.Write.Fence = true
+	return req
+}
+
 var errNowhere = dberr.New(dberr.Unavailable, "no storage node is known (cluster.join)")
 
 // Invoke makes a unary call, as often as it takes.
@@ -79,6 +93,7 @@ func (c *groupConn) Invoke(ctx context.Context, method string, args, reply any, 
 	if err == nil || !again(err) {
 		return err
 	}
+	args = resent(args)
 	return c.retry(ctx, addr, err, func(addr string) error {
 		if errors.Is(err, errNoAnswer) { // an answer, whatever it said, was no sign that time is short
 			within = min(2*within, attemptTimeoutMax)
@@ -98,7 +113,7 @@ func (c *groupConn) attempt(ctx context.Context, within time.Duration, addr, met
 		return err
 	}
 	call, cancel := ctx, context.CancelFunc(nil)
-	if !c.router.local && !takesLong(method) {
+	if !c.router.local && !takesLong(method, args) {
 		call, cancel = context.WithTimeout(ctx, within)
 		defer cancel()
 	}

@@ -239,13 +239,18 @@ func (s *service) RunPlan(ctx context.Context, req *storagev1.RunPlanRequest) (*
 	return &storagev1.RunPlanResponse{Result: rows}, nil
 }
 
-// GetRow returns one row by its primary key.
-func (s *service) GetRow(ctx context.Context, req *storagev1.GetRowRequest) (*storagev1.GetRowResponse, error) {
-	r, err := s.replicas.Find(req.GetShard())
+// ChangeRows runs an UPDATE, DELETE or upsert.
+func (s *service) ChangeRows(ctx context.Context, req *storagev1.ChangeRowsRequest) (*storagev1.ChangeRowsResponse, error) {
+	r, err := s.replicas.Find(req.GetWrite().GetShard())
 	if err != nil {
 		return nil, err
 	}
-	return r.Shard.GetRow(ctx, req)
+	began := time.Now()
+	resp, err := s.reads.ChangeRows(ctx, r.Shard, s.leases, req)
+	if !resp.GetLarge() && !dberr.Is(err, dberr.Unsupported) { // otherwise the write comes again
+		s.metrics.wrote(began, err)
+	}
+	return resp, err
 }
 
 // Watch serves partition watches.

@@ -68,13 +68,10 @@ func New(p *tree.Plan, source Source) (*Execution, error) {
 
 // Start begins a statement. The caller must call Close, even if Start fails.
 func (x *Execution) Start(env builtin.Env, params []datum.Datum) error {
-	x.Env, x.ended = env, false
-	if len(params) < len(x.Params) {
-		return dberr.New(dberr.InvalidArgument, "the statement has parameter $%d, but %d were given", len(x.Params), len(params))
+	if err := x.Begin(env, params); err != nil {
+		return err
 	}
-	copy(x.Params, params)
-	clear(x.rowsRead)
-	return x.root.open()
+	return x.Open()
 }
 
 // Next returns the next row as results represent it. The row is valid until the next call.

@@ -22,6 +22,8 @@ type Plan struct {
 	Params int `json:"params"`
 	// Tables has one entry for each table reference in the query.
 	Tables []Table `json:"tables,omitempty"`
+	// Write is nil for a query.
+	Write *Write `json:"write,omitempty"`
 }
 
 // Table identifies the version of a stored table that a plan was bound to. Both fields are zero for a system table.

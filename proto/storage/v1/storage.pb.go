@@ -2035,37 +2035,37 @@ func (x *WriteResponse) GetPosition() uint64 {
 	return 0
 }
 
-// GetRowRequest names a row as a WriteRequest does. No policy is applied to the row.
-type GetRowRequest struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Identity *v1.Identity           `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
-	Shard    uint32                 `protobuf:"varint,2,opt,name=shard,proto3" json:"shard,omitempty"`
-	// As in WriteRequest.
-	UserId         string `protobuf:"bytes,3,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	CatalogVersion uint64 `protobuf:"varint,4,opt,name=catalog_version,json=catalogVersion,proto3" json:"catalog_version,omitempty"`
-	TableId        uint32 `protobuf:"varint,5,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	// Another version than the table's is answered with SchemaChanged.
-	SchemaVersion uint32 `protobuf:"varint,6,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"`
-	// A row that has the columns of the primary key, encoded by internal/rowcodec.
-	Key           []byte `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
+type ChangeRowsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The statement's plan, with a tree.Write. Its tables may be in other shards that the leader can read, and an upsert may have none.
+	Plan *PlanRequest `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	// The request to make of the rows that are found. Its writes have no rows, except that the first has the complete rows that an upsert
+	// proposes. An upsert with DO UPDATE has a second write for the rows that it changes. A lease lacks its row.
+	Write *WriteRequest `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
+	// The stored rows that the table's policies let the statement change. Absent for all.
+	Using *v11.Expr `protobuf:"bytes,3,opt,name=using,proto3" json:"using,omitempty"`
+	// With write.return_rows: the statement is Unsupported if the result of RETURNING might be larger.
+	ReturnedBytesMax uint64 `protobuf:"varint,4,opt,name=returned_bytes_max,json=returnedBytesMax,proto3" json:"returned_bytes_max,omitempty"`
+	// The statement may take any time, and runs behind short ones.
+	Long          bool `protobuf:"varint,5,opt,name=long,proto3" json:"long,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *GetRowRequest) Reset() {
-	*x = GetRowRequest{}
+func (x *ChangeRowsRequest) Reset() {
+	*x = ChangeRowsRequest{}
 	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *GetRowRequest) String() string {
+func (x *ChangeRowsRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*GetRowRequest) ProtoMessage() {}
+func (*ChangeRowsRequest) ProtoMessage() {}
 
-func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
+func (x *ChangeRowsRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_storage_v1_storage_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2077,83 +2077,72 @@ func (x *GetRowRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use GetRowRequest.ProtoReflect.Descriptor instead.
-func (*GetRowRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChangeRowsRequest.ProtoReflect.Descriptor instead.
+func (*ChangeRowsRequest) Descriptor() ([]byte, []int) {
 	return file_storage_v1_storage_proto_rawDescGZIP(), []int{25}
 }
 
-func (x *GetRowRequest) GetIdentity() *v1.Identity {
+func (x *ChangeRowsRequest) GetPlan() *PlanRequest {
 	if x != nil {
-		return x.Identity
+		return x.Plan
 	}
 	return nil
 }
 
-func (x *GetRowRequest) GetShard() uint32 {
+func (x *ChangeRowsRequest) GetWrite() *WriteRequest {
 	if x != nil {
-		return x.Shard
-	}
-	return 0
-}
-
-func (x *GetRowRequest) GetUserId() string {
-	if x != nil {
-		return x.UserId
-	}
-	return ""
-}
-
-func (x *GetRowRequest) GetCatalogVersion() uint64 {
-	if x != nil {
-		return x.CatalogVersion
-	}
-	return 0
-}
-
-func (x *GetRowRequest) GetTableId() uint32 {
-	if x != nil {
-		return x.TableId
-	}
-	return 0
-}
-
-func (x *GetRowRequest) GetSchemaVersion() uint32 {
-	if x != nil {
-		return x.SchemaVersion
-	}
-	return 0
-}
-
-func (x *GetRowRequest) GetKey() []byte {
-	if x != nil {
-		return x.Key
+		return x.Write
 	}
 	return nil
 }
 
-type GetRowResponse struct {
+func (x *ChangeRowsRequest) GetUsing() *v11.Expr {
+	if x != nil {
+		return x.Using
+	}
+	return nil
+}
+
+func (x *ChangeRowsRequest) GetReturnedBytesMax() uint64 {
+	if x != nil {
+		return x.ReturnedBytesMax
+	}
+	return 0
+}
+
+func (x *ChangeRowsRequest) GetLong() bool {
+	if x != nil {
+		return x.Long
+	}
+	return false
+}
+
+type ChangeRowsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Encoded by internal/rowcodec. Empty if the row does not exist or is deleted.
-	Row           []byte `protobuf:"bytes,1,opt,name=row,proto3" json:"row,omitempty"`
-	Seq           uint64 `protobuf:"fixed64,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	// It has one result, with all rows of the statement in their order, including those that stay as they are.
+	Write *WriteResponse `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
+	// The statement needs `long`. Nothing was written.
+	Large bool `protobuf:"varint,2,opt,name=large,proto3" json:"large,omitempty"`
+	// As in ReadResponse.
+	RowsRead      []uint64 `protobuf:"varint,3,rep,packed,name=rows_read,json=rowsRead,proto3" json:"rows_read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *GetRowResponse) Reset() {
-	*x = GetRowResponse{}
+func (x *ChangeRowsResponse) Reset() {
+	*x = ChangeRowsResponse{}
 	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *GetRowResponse) String() string {
+func (x *ChangeRowsResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*GetRowResponse) ProtoMessage() {}
+func (*ChangeRowsResponse) ProtoMessage() {}
 
-func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
+func (x *ChangeRowsResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_storage_v1_storage_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2165,23 +2154,30 @@ func (x *GetRowResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use GetRowResponse.ProtoReflect.Descriptor instead.
-func (*GetRowResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ChangeRowsResponse.ProtoReflect.Descriptor instead.
+func (*ChangeRowsResponse) Descriptor() ([]byte, []int) {
 	return file_storage_v1_storage_proto_rawDescGZIP(), []int{26}
 }
 
-func (x *GetRowResponse) GetRow() []byte {
+func (x *ChangeRowsResponse) GetWrite() *WriteResponse {
 	if x != nil {
-		return x.Row
+		return x.Write
 	}
 	return nil
 }
 
-func (x *GetRowResponse) GetSeq() uint64 {
+func (x *ChangeRowsResponse) GetLarge() bool {
 	if x != nil {
-		return x.Seq
+		return x.Large
 	}
-	return 0
+	return false
+}
+
+func (x *ChangeRowsResponse) GetRowsRead() []uint64 {
+	if x != nil {
+		return x.RowsRead
+	}
+	return nil
 }
 
 type CheckCommitRequest struct {
@@ -6990,18 +6986,17 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"durability\x18\x01 \x01(\x0e2\x16.storage.v1.DurabilityR\n" +
 	"durability\x126\n" +
 	"\aresults\x18\x02 \x03(\v2\x1c.storage.v1.TableWriteResultR\aresults\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\x06R\bposition\"\xed\x01\n" +
-	"\rGetRowRequest\x120\n" +
-	"\bidentity\x18\x01 \x01(\v2\x14.catalog.v1.IdentityR\bidentity\x12\x14\n" +
-	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x17\n" +
-	"\auser_id\x18\x03 \x01(\tR\x06userId\x12'\n" +
-	"\x0fcatalog_version\x18\x04 \x01(\x04R\x0ecatalogVersion\x12\x19\n" +
-	"\btable_id\x18\x05 \x01(\rR\atableId\x12%\n" +
-	"\x0eschema_version\x18\x06 \x01(\rR\rschemaVersion\x12\x10\n" +
-	"\x03key\x18\a \x01(\fR\x03key\"4\n" +
-	"\x0eGetRowResponse\x12\x10\n" +
-	"\x03row\x18\x01 \x01(\fR\x03row\x12\x10\n" +
-	"\x03seq\x18\x02 \x01(\x06R\x03seq\"G\n" +
+	"\bposition\x18\x03 \x01(\x06R\bposition\"\xd7\x01\n" +
+	"\x11ChangeRowsRequest\x12+\n" +
+	"\x04plan\x18\x01 \x01(\v2\x17.storage.v1.PlanRequestR\x04plan\x12.\n" +
+	"\x05write\x18\x02 \x01(\v2\x18.storage.v1.WriteRequestR\x05write\x12#\n" +
+	"\x05using\x18\x03 \x01(\v2\r.expr.v1.ExprR\x05using\x12,\n" +
+	"\x12returned_bytes_max\x18\x04 \x01(\x04R\x10returnedBytesMax\x12\x12\n" +
+	"\x04long\x18\x05 \x01(\bR\x04long\"x\n" +
+	"\x12ChangeRowsResponse\x12/\n" +
+	"\x05write\x18\x01 \x01(\v2\x19.storage.v1.WriteResponseR\x05write\x12\x14\n" +
+	"\x05large\x18\x02 \x01(\bR\x05large\x12\x1b\n" +
+	"\trows_read\x18\x03 \x03(\x04R\browsRead\"G\n" +
 	"\x12CheckCommitRequest\x121\n" +
 	"\x06commit\x18\x01 \x01(\v2\x19.storage.v1.CommitRequestR\x06commit\"\x15\n" +
 	"\x13CheckCommitResponse\"\x8d\x01\n" +
@@ -7393,15 +7388,16 @@ const file_storage_v1_storage_proto_rawDesc = "" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12CHANGE_KIND_INSERT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_KIND_UPDATE\x10\x02\x12\x16\n" +
-	"\x12CHANGE_KIND_DELETE\x10\x032\xc9\x14\n" +
+	"\x12CHANGE_KIND_DELETE\x10\x032\xd5\x14\n" +
 	"\x0eStorageService\x12<\n" +
 	"\x05Write\x12\x18.storage.v1.WriteRequest\x1a\x19.storage.v1.WriteResponse\x12R\n" +
 	"\vWriteStream\x12\x1e.storage.v1.WriteStreamRequest\x1a\x1f.storage.v1.WriteStreamResponse(\x010\x01\x12?\n" +
 	"\x06Commit\x12\x19.storage.v1.CommitRequest\x1a\x1a.storage.v1.CommitResponse\x12N\n" +
 	"\vCheckCommit\x12\x1e.storage.v1.CheckCommitRequest\x1a\x1f.storage.v1.CheckCommitResponse\x129\n" +
 	"\x04Read\x12\x17.storage.v1.ReadRequest\x1a\x18.storage.v1.ReadResponse\x12B\n" +
-	"\aRunPlan\x12\x1a.storage.v1.RunPlanRequest\x1a\x1b.storage.v1.RunPlanResponse\x12?\n" +
-	"\x06GetRow\x12\x19.storage.v1.GetRowRequest\x1a\x1a.storage.v1.GetRowResponse\x12@\n" +
+	"\aRunPlan\x12\x1a.storage.v1.RunPlanRequest\x1a\x1b.storage.v1.RunPlanResponse\x12K\n" +
+	"\n" +
+	"ChangeRows\x12\x1d.storage.v1.ChangeRowsRequest\x1a\x1e.storage.v1.ChangeRowsResponse\x12@\n" +
 	"\x05Watch\x12\x18.storage.v1.WatchRequest\x1a\x19.storage.v1.WatchResponse(\x010\x01\x12K\n" +
 	"\n" +
 	"TableStats\x12\x1d.storage.v1.TableStatsRequest\x1a\x1e.storage.v1.TableStatsResponse\x12H\n" +
@@ -7482,8 +7478,8 @@ var file_storage_v1_storage_proto_goTypes = []any{
 	(*TableWrite)(nil),               // 29: storage.v1.TableWrite
 	(*RowCheck)(nil),                 // 30: storage.v1.RowCheck
 	(*WriteResponse)(nil),            // 31: storage.v1.WriteResponse
-	(*GetRowRequest)(nil),            // 32: storage.v1.GetRowRequest
-	(*GetRowResponse)(nil),           // 33: storage.v1.GetRowResponse
+	(*ChangeRowsRequest)(nil),        // 32: storage.v1.ChangeRowsRequest
+	(*ChangeRowsResponse)(nil),       // 33: storage.v1.ChangeRowsResponse
 	(*CheckCommitRequest)(nil),       // 34: storage.v1.CheckCommitRequest
 	(*CheckCommitResponse)(nil),      // 35: storage.v1.CheckCommitResponse
 	(*CommitRequest)(nil),            // 36: storage.v1.CommitRequest
@@ -7581,127 +7577,130 @@ var file_storage_v1_storage_proto_depIdxs = []int32{
 	109, // 11: storage.v1.RowCheck.condition:type_name -> expr.v1.Expr
 	0,   // 12: storage.v1.WriteResponse.durability:type_name -> storage.v1.Durability
 	39,  // 13: storage.v1.WriteResponse.results:type_name -> storage.v1.TableWriteResult
-	107, // 14: storage.v1.GetRowRequest.identity:type_name -> catalog.v1.Identity
-	36,  // 15: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
-	26,  // 16: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
-	37,  // 17: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
-	31,  // 18: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
-	26,  // 19: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
-	31,  // 20: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
-	42,  // 21: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
-	103, // 22: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
-	107, // 23: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
-	109, // 24: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
-	110, // 25: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
-	4,   // 26: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
-	3,   // 27: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
-	107, // 28: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
-	45,  // 29: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
-	4,   // 30: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
-	50,  // 31: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
-	109, // 32: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
-	44,  // 33: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
-	49,  // 34: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
-	43,  // 35: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
-	50,  // 36: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
-	5,   // 37: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
-	6,   // 38: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
-	53,  // 39: storage.v1.Change.growth:type_name -> storage.v1.Growth
-	55,  // 40: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
-	107, // 41: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
-	58,  // 42: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
-	59,  // 43: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
-	60,  // 44: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
-	61,  // 45: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
-	57,  // 46: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
-	52,  // 47: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
-	104, // 48: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
-	105, // 49: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
-	74,  // 50: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
-	76,  // 51: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
-	75,  // 52: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
-	111, // 53: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
-	112, // 54: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	112, // 55: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
-	113, // 56: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
-	96,  // 57: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
-	114, // 58: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
-	100, // 59: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
-	26,  // 60: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
-	40,  // 61: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
-	36,  // 62: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
-	34,  // 63: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
-	48,  // 64: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
-	46,  // 65: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
-	32,  // 66: storage.v1.StorageService.GetRow:input_type -> storage.v1.GetRowRequest
-	54,  // 67: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
-	62,  // 68: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
-	64,  // 69: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
-	66,  // 70: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
-	68,  // 71: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
-	70,  // 72: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
-	72,  // 73: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
-	77,  // 74: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
-	79,  // 75: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
-	81,  // 76: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
-	83,  // 77: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
-	85,  // 78: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
-	20,  // 79: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
-	22,  // 80: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
-	24,  // 81: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
-	87,  // 82: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
-	89,  // 83: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
-	91,  // 84: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
-	93,  // 85: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
-	95,  // 86: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
-	98,  // 87: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
-	13,  // 88: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
-	15,  // 89: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
-	18,  // 90: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
-	101, // 91: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
-	11,  // 92: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
-	9,   // 93: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
-	7,   // 94: storage.v1.StorageService.Backfill:input_type -> storage.v1.BackfillRequest
-	31,  // 95: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
-	41,  // 96: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
-	38,  // 97: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
-	35,  // 98: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
-	49,  // 99: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
-	47,  // 100: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
-	33,  // 101: storage.v1.StorageService.GetRow:output_type -> storage.v1.GetRowResponse
-	56,  // 102: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
-	63,  // 103: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
-	65,  // 104: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
-	67,  // 105: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
-	69,  // 106: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
-	71,  // 107: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
-	73,  // 108: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
-	78,  // 109: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
-	80,  // 110: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
-	82,  // 111: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
-	84,  // 112: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
-	86,  // 113: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
-	21,  // 114: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
-	23,  // 115: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
-	25,  // 116: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
-	88,  // 117: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
-	90,  // 118: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
-	92,  // 119: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
-	94,  // 120: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
-	97,  // 121: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
-	99,  // 122: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
-	14,  // 123: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
-	16,  // 124: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
-	19,  // 125: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
-	102, // 126: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
-	12,  // 127: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
-	10,  // 128: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
-	8,   // 129: storage.v1.StorageService.Backfill:output_type -> storage.v1.BackfillResponse
-	95,  // [95:130] is the sub-list for method output_type
-	60,  // [60:95] is the sub-list for method input_type
-	60,  // [60:60] is the sub-list for extension type_name
-	60,  // [60:60] is the sub-list for extension extendee
-	0,   // [0:60] is the sub-list for field type_name
+	44,  // 14: storage.v1.ChangeRowsRequest.plan:type_name -> storage.v1.PlanRequest
+	26,  // 15: storage.v1.ChangeRowsRequest.write:type_name -> storage.v1.WriteRequest
+	109, // 16: storage.v1.ChangeRowsRequest.using:type_name -> expr.v1.Expr
+	31,  // 17: storage.v1.ChangeRowsResponse.write:type_name -> storage.v1.WriteResponse
+	36,  // 18: storage.v1.CheckCommitRequest.commit:type_name -> storage.v1.CommitRequest
+	26,  // 19: storage.v1.CommitRequest.write:type_name -> storage.v1.WriteRequest
+	37,  // 20: storage.v1.CommitRequest.reads:type_name -> storage.v1.TableRead
+	31,  // 21: storage.v1.CommitResponse.write:type_name -> storage.v1.WriteResponse
+	26,  // 22: storage.v1.WriteStreamRequest.request:type_name -> storage.v1.WriteRequest
+	31,  // 23: storage.v1.WriteStreamResponse.response:type_name -> storage.v1.WriteResponse
+	42,  // 24: storage.v1.WriteStreamResponse.error:type_name -> storage.v1.Error
+	103, // 25: storage.v1.Error.fields:type_name -> storage.v1.Error.FieldsEntry
+	107, // 26: storage.v1.ScanRequest.identity:type_name -> catalog.v1.Identity
+	109, // 27: storage.v1.ScanRequest.filter:type_name -> expr.v1.Expr
+	110, // 28: storage.v1.ScanRequest.order:type_name -> expr.v1.OrderBy
+	4,   // 29: storage.v1.ScanRequest.consistency:type_name -> storage.v1.Consistency
+	3,   // 30: storage.v1.ScanRequest.catch_up:type_name -> storage.v1.CatchUp
+	107, // 31: storage.v1.PlanRequest.identity:type_name -> catalog.v1.Identity
+	45,  // 32: storage.v1.PlanRequest.tables:type_name -> storage.v1.PlanTable
+	4,   // 33: storage.v1.PlanRequest.consistency:type_name -> storage.v1.Consistency
+	50,  // 34: storage.v1.PlanRequest.form:type_name -> storage.v1.RowForm
+	109, // 35: storage.v1.PlanTable.policy:type_name -> expr.v1.Expr
+	44,  // 36: storage.v1.RunPlanRequest.plan:type_name -> storage.v1.PlanRequest
+	49,  // 37: storage.v1.RunPlanResponse.result:type_name -> storage.v1.ReadResponse
+	43,  // 38: storage.v1.ReadRequest.scan:type_name -> storage.v1.ScanRequest
+	50,  // 39: storage.v1.ReadRequest.form:type_name -> storage.v1.RowForm
+	5,   // 40: storage.v1.RowForm.format:type_name -> storage.v1.RowFormat
+	6,   // 41: storage.v1.Change.kind:type_name -> storage.v1.ChangeKind
+	53,  // 42: storage.v1.Change.growth:type_name -> storage.v1.Growth
+	55,  // 43: storage.v1.WatchRequest.add:type_name -> storage.v1.WatchAdd
+	107, // 44: storage.v1.WatchAdd.identity:type_name -> catalog.v1.Identity
+	58,  // 45: storage.v1.WatchResponse.started:type_name -> storage.v1.WatchStarted
+	59,  // 46: storage.v1.WatchResponse.changes:type_name -> storage.v1.ChangeBatch
+	60,  // 47: storage.v1.WatchResponse.ended:type_name -> storage.v1.WatchEnded
+	61,  // 48: storage.v1.WatchResponse.progress:type_name -> storage.v1.Progress
+	57,  // 49: storage.v1.WatchResponse.flushed:type_name -> storage.v1.Flushed
+	52,  // 50: storage.v1.ChangeBatch.changes:type_name -> storage.v1.Change
+	104, // 51: storage.v1.WatchEnded.fields:type_name -> storage.v1.WatchEnded.FieldsEntry
+	105, // 52: storage.v1.NodeStatsResponse.metrics:type_name -> storage.v1.NodeStatsResponse.MetricsEntry
+	74,  // 53: storage.v1.ListManifestsResponse.manifests:type_name -> storage.v1.Manifest
+	76,  // 54: storage.v1.Segment.columns:type_name -> storage.v1.SegmentColumn
+	75,  // 55: storage.v1.HoldSegmentsRequest.segments:type_name -> storage.v1.Segment
+	111, // 56: storage.v1.SurveyUserResponse.survey:type_name -> catalog.v1.ErasureSurvey
+	112, // 57: storage.v1.EraseUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	112, // 58: storage.v1.ScrubUserResponse.kept:type_name -> catalog.v1.KeptFiles
+	113, // 59: storage.v1.ImportRequest.table:type_name -> catalog.v1.Table
+	96,  // 60: storage.v1.ImportRequest.rows:type_name -> storage.v1.ImportRow
+	114, // 61: storage.v1.DescribeBackupResponse.backup:type_name -> catalog.v1.Backup
+	100, // 62: storage.v1.DescribeBackupResponse.tables:type_name -> storage.v1.BackupTable
+	26,  // 63: storage.v1.StorageService.Write:input_type -> storage.v1.WriteRequest
+	40,  // 64: storage.v1.StorageService.WriteStream:input_type -> storage.v1.WriteStreamRequest
+	36,  // 65: storage.v1.StorageService.Commit:input_type -> storage.v1.CommitRequest
+	34,  // 66: storage.v1.StorageService.CheckCommit:input_type -> storage.v1.CheckCommitRequest
+	48,  // 67: storage.v1.StorageService.Read:input_type -> storage.v1.ReadRequest
+	46,  // 68: storage.v1.StorageService.RunPlan:input_type -> storage.v1.RunPlanRequest
+	32,  // 69: storage.v1.StorageService.ChangeRows:input_type -> storage.v1.ChangeRowsRequest
+	54,  // 70: storage.v1.StorageService.Watch:input_type -> storage.v1.WatchRequest
+	62,  // 71: storage.v1.StorageService.TableStats:input_type -> storage.v1.TableStatsRequest
+	64,  // 72: storage.v1.StorageService.NodeStats:input_type -> storage.v1.NodeStatsRequest
+	66,  // 73: storage.v1.StorageService.Purge:input_type -> storage.v1.PurgeRequest
+	68,  // 74: storage.v1.StorageService.Flush:input_type -> storage.v1.FlushRequest
+	70,  // 75: storage.v1.StorageService.Compact:input_type -> storage.v1.CompactRequest
+	72,  // 76: storage.v1.StorageService.ListManifests:input_type -> storage.v1.ListManifestsRequest
+	77,  // 77: storage.v1.StorageService.FetchSegment:input_type -> storage.v1.FetchSegmentRequest
+	79,  // 78: storage.v1.StorageService.HoldSegments:input_type -> storage.v1.HoldSegmentsRequest
+	81,  // 79: storage.v1.StorageService.SurveyUser:input_type -> storage.v1.SurveyUserRequest
+	83,  // 80: storage.v1.StorageService.EraseUser:input_type -> storage.v1.EraseUserRequest
+	85,  // 81: storage.v1.StorageService.ScrubUser:input_type -> storage.v1.ScrubUserRequest
+	20,  // 82: storage.v1.StorageService.MoveSegments:input_type -> storage.v1.MoveSegmentsRequest
+	22,  // 83: storage.v1.StorageService.CountStorage:input_type -> storage.v1.CountStorageRequest
+	24,  // 84: storage.v1.StorageService.ReadProbe:input_type -> storage.v1.ReadProbeRequest
+	87,  // 85: storage.v1.StorageService.FreezeShard:input_type -> storage.v1.FreezeShardRequest
+	89,  // 86: storage.v1.StorageService.ViewShard:input_type -> storage.v1.ViewShardRequest
+	91,  // 87: storage.v1.StorageService.ThawShard:input_type -> storage.v1.ThawShardRequest
+	93,  // 88: storage.v1.StorageService.WriteBackup:input_type -> storage.v1.WriteBackupRequest
+	95,  // 89: storage.v1.StorageService.Import:input_type -> storage.v1.ImportRequest
+	98,  // 90: storage.v1.StorageService.DescribeBackup:input_type -> storage.v1.DescribeBackupRequest
+	13,  // 91: storage.v1.StorageService.CheckRestoreUser:input_type -> storage.v1.CheckRestoreUserRequest
+	15,  // 92: storage.v1.StorageService.RestoreUser:input_type -> storage.v1.RestoreUserRequest
+	18,  // 93: storage.v1.StorageService.RestoreRows:input_type -> storage.v1.RestoreRowsRequest
+	101, // 94: storage.v1.StorageService.CountNulls:input_type -> storage.v1.CountNullsRequest
+	11,  // 95: storage.v1.StorageService.Reach:input_type -> storage.v1.ReachRequest
+	9,   // 96: storage.v1.StorageService.BuildIndex:input_type -> storage.v1.BuildIndexRequest
+	7,   // 97: storage.v1.StorageService.Backfill:input_type -> storage.v1.BackfillRequest
+	31,  // 98: storage.v1.StorageService.Write:output_type -> storage.v1.WriteResponse
+	41,  // 99: storage.v1.StorageService.WriteStream:output_type -> storage.v1.WriteStreamResponse
+	38,  // 100: storage.v1.StorageService.Commit:output_type -> storage.v1.CommitResponse
+	35,  // 101: storage.v1.StorageService.CheckCommit:output_type -> storage.v1.CheckCommitResponse
+	49,  // 102: storage.v1.StorageService.Read:output_type -> storage.v1.ReadResponse
+	47,  // 103: storage.v1.StorageService.RunPlan:output_type -> storage.v1.RunPlanResponse
+	33,  // 104: storage.v1.StorageService.ChangeRows:output_type -> storage.v1.ChangeRowsResponse
+	56,  // 105: storage.v1.StorageService.Watch:output_type -> storage.v1.WatchResponse
+	63,  // 106: storage.v1.StorageService.TableStats:output_type -> storage.v1.TableStatsResponse
+	65,  // 107: storage.v1.StorageService.NodeStats:output_type -> storage.v1.NodeStatsResponse
+	67,  // 108: storage.v1.StorageService.Purge:output_type -> storage.v1.PurgeResponse
+	69,  // 109: storage.v1.StorageService.Flush:output_type -> storage.v1.FlushResponse
+	71,  // 110: storage.v1.StorageService.Compact:output_type -> storage.v1.CompactResponse
+	73,  // 111: storage.v1.StorageService.ListManifests:output_type -> storage.v1.ListManifestsResponse
+	78,  // 112: storage.v1.StorageService.FetchSegment:output_type -> storage.v1.FetchSegmentResponse
+	80,  // 113: storage.v1.StorageService.HoldSegments:output_type -> storage.v1.HoldSegmentsResponse
+	82,  // 114: storage.v1.StorageService.SurveyUser:output_type -> storage.v1.SurveyUserResponse
+	84,  // 115: storage.v1.StorageService.EraseUser:output_type -> storage.v1.EraseUserResponse
+	86,  // 116: storage.v1.StorageService.ScrubUser:output_type -> storage.v1.ScrubUserResponse
+	21,  // 117: storage.v1.StorageService.MoveSegments:output_type -> storage.v1.MoveSegmentsResponse
+	23,  // 118: storage.v1.StorageService.CountStorage:output_type -> storage.v1.CountStorageResponse
+	25,  // 119: storage.v1.StorageService.ReadProbe:output_type -> storage.v1.ReadProbeResponse
+	88,  // 120: storage.v1.StorageService.FreezeShard:output_type -> storage.v1.FreezeShardResponse
+	90,  // 121: storage.v1.StorageService.ViewShard:output_type -> storage.v1.ViewShardResponse
+	92,  // 122: storage.v1.StorageService.ThawShard:output_type -> storage.v1.ThawShardResponse
+	94,  // 123: storage.v1.StorageService.WriteBackup:output_type -> storage.v1.WriteBackupResponse
+	97,  // 124: storage.v1.StorageService.Import:output_type -> storage.v1.ImportResponse
+	99,  // 125: storage.v1.StorageService.DescribeBackup:output_type -> storage.v1.DescribeBackupResponse
+	14,  // 126: storage.v1.StorageService.CheckRestoreUser:output_type -> storage.v1.CheckRestoreUserResponse
+	16,  // 127: storage.v1.StorageService.RestoreUser:output_type -> storage.v1.RestoreUserResponse
+	19,  // 128: storage.v1.StorageService.RestoreRows:output_type -> storage.v1.RestoreRowsResponse
+	102, // 129: storage.v1.StorageService.CountNulls:output_type -> storage.v1.CountNullsResponse
+	12,  // 130: storage.v1.StorageService.Reach:output_type -> storage.v1.ReachResponse
+	10,  // 131: storage.v1.StorageService.BuildIndex:output_type -> storage.v1.BuildIndexResponse
+	8,   // 132: storage.v1.StorageService.Backfill:output_type -> storage.v1.BackfillResponse
+	98,  // [98:133] is the sub-list for method output_type
+	63,  // [63:98] is the sub-list for method input_type
+	63,  // [63:63] is the sub-list for extension type_name
+	63,  // [63:63] is the sub-list for extension extendee
+	0,   // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_storage_v1_storage_proto_init() }

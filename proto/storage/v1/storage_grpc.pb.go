@@ -29,7 +29,7 @@ const (
 	StorageService_CheckCommit_FullMethodName      = "/storage.v1.StorageService/CheckCommit"
 	StorageService_Read_FullMethodName             = "/storage.v1.StorageService/Read"
 	StorageService_RunPlan_FullMethodName          = "/storage.v1.StorageService/RunPlan"
-	StorageService_GetRow_FullMethodName           = "/storage.v1.StorageService/GetRow"
+	StorageService_ChangeRows_FullMethodName       = "/storage.v1.StorageService/ChangeRows"
 	StorageService_Watch_FullMethodName            = "/storage.v1.StorageService/Watch"
 	StorageService_TableStats_FullMethodName       = "/storage.v1.StorageService/TableStats"
 	StorageService_NodeStats_FullMethodName        = "/storage.v1.StorageService/NodeStats"
@@ -77,8 +77,9 @@ type StorageServiceClient interface {
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (*ReadResponse, error)
 	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
 	RunPlan(ctx context.Context, in *RunPlanRequest, opts ...grpc.CallOption) (*RunPlanResponse, error)
-	// GetRow returns the newest version of one row, as it is stored, for a statement that is about to change it. The shard's leader answers.
-	GetRow(ctx context.Context, in *GetRowRequest, opts ...grpc.CallOption) (*GetRowResponse, error)
+	// ChangeRows runs an UPDATE, a DELETE or an upsert of one partition at the shard's leader, which finds, computes and writes its rows.
+	// Unsupported says that nothing was written, and that the caller has to compute the rows itself.
+	ChangeRows(ctx context.Context, in *ChangeRowsRequest, opts ...grpc.CallOption) (*ChangeRowsResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	TableStats(ctx context.Context, in *TableStatsRequest, opts ...grpc.CallOption) (*TableStatsResponse, error)
@@ -216,10 +217,10 @@ func (c *storageServiceClient) RunPlan(ctx context.Context, in *RunPlanRequest, 
 	return out, nil
 }
 
-func (c *storageServiceClient) GetRow(ctx context.Context, in *GetRowRequest, opts ...grpc.CallOption) (*GetRowResponse, error) {
+func (c *storageServiceClient) ChangeRows(ctx context.Context, in *ChangeRowsRequest, opts ...grpc.CallOption) (*ChangeRowsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(GetRowResponse)
-	err := c.cc.Invoke(ctx, StorageService_GetRow_FullMethodName, in, out, cOpts...)
+	out := new(ChangeRowsResponse)
+	err := c.cc.Invoke(ctx, StorageService_ChangeRows_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -544,8 +545,9 @@ type StorageServiceServer interface {
 	Read(context.Context, *ReadRequest) (*ReadResponse, error)
 	// RunPlan runs a short query plan and returns its rows in one message. Longer plans are streamed over Flight (see SCAN.md).
 	RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error)
-	// GetRow returns the newest version of one row, as it is stored, for a statement that is about to change it. The shard's leader answers.
-	GetRow(context.Context, *GetRowRequest) (*GetRowResponse, error)
+	// ChangeRows runs an UPDATE, a DELETE or an upsert of one partition at the shard's leader, which finds, computes and writes its rows.
+	// Unsupported says that nothing was written, and that the caller has to compute the rows itself.
+	ChangeRows(context.Context, *ChangeRowsRequest) (*ChangeRowsResponse, error)
 	// Watch multiplexes any number of partition watches over one stream.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	TableStats(context.Context, *TableStatsRequest) (*TableStatsResponse, error)
@@ -638,8 +640,8 @@ func (UnimplementedStorageServiceServer) Read(context.Context, *ReadRequest) (*R
 func (UnimplementedStorageServiceServer) RunPlan(context.Context, *RunPlanRequest) (*RunPlanResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RunPlan not implemented")
 }
-func (UnimplementedStorageServiceServer) GetRow(context.Context, *GetRowRequest) (*GetRowResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetRow not implemented")
+func (UnimplementedStorageServiceServer) ChangeRows(context.Context, *ChangeRowsRequest) (*ChangeRowsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChangeRows not implemented")
 }
 func (UnimplementedStorageServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
@@ -843,20 +845,20 @@ func _StorageService_RunPlan_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _StorageService_GetRow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetRowRequest)
+func _StorageService_ChangeRows_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangeRowsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(StorageServiceServer).GetRow(ctx, in)
+		return srv.(StorageServiceServer).ChangeRows(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: StorageService_GetRow_FullMethodName,
+		FullMethod: StorageService_ChangeRows_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(StorageServiceServer).GetRow(ctx, req.(*GetRowRequest))
+		return srv.(StorageServiceServer).ChangeRows(ctx, req.(*ChangeRowsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1368,8 +1370,8 @@ var StorageService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _StorageService_RunPlan_Handler,
 		},
 		{
-			MethodName: "GetRow",
-			Handler:    _StorageService_GetRow_Handler,
+			MethodName: "ChangeRows",
+			Handler:    _StorageService_ChangeRows_Handler,
 		},
 		{
 			MethodName: "TableStats",

@@ -1,136 +1,95 @@
 package dml
 
-// EXPLAIN binds a statement as its execution does, and describes how it would find its rows. Nothing is written.
-
 import (
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
-
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
+	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/explain"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
-// ExplainUpdate describes Update.
-func (w *Writer) ExplainUpdate(ctx context.Context, env *plan.Env, s *sqlfront.Update) ([]string, error) {
-	c, err := w.bindUpdate(ctx, env, s, nil)
+// EXPLAIN binds a statement as its execution does, and describes how it would find its rows. Nothing is written.
+
+// Explain describes an INSERT, UPDATE or DELETE.
+func (w *Writer) Explain(ctx context.Context, env *plan.Env, s sqlfront.Statement) ([]string, error) {
+	state := w.Catalog.State()
+	p, err := w.newPrepared(ctx, state, env, s)
 	if err != nil {
 		return nil, err
 	}
-	return w.explainChange(ctx, "update ", c)
-}
-
-// ExplainDelete describes Delete.
-func (w *Writer) ExplainDelete(ctx context.Context, env *plan.Env, s *sqlfront.Delete) ([]string, error) {
-	c, err := w.newChange(ctx, env, &s.Change, catalog.PolicyDelete)
-	if err == nil {
-		err = c.bindResults(&s.Change, nil, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return w.explainChange(ctx, "delete from ", c)
-}
-
-func (w *Writer) explainChange(ctx context.Context, verb string, c *change) ([]string, error) {
-	t := c.table
-	title := verb + explain.TableName(t)
-	if c.engine {
-		query, err := w.explainQuery(ctx, c.env, chooseQuery(c, c.sets))
-		again := explain.Step("storage: scan "+explain.TableName(t), []string{"filter _seq between the lowest and the highest that the query returns"})
-		return explain.Step(title, nil, query, again), err
-	}
-	var details []string
-	if c.where != nil {
-		condition, err := conditionText(c.where)
+	r := &running{prepared: p, writer: w, state: state, env: env, rowsEnv: env, sent: NewSent()}
+	beside := r.atLeader()
+	if beside {
+		req, err := w.Runner.WriteRequest(ctx, state, env, p.rows)
 		if err != nil {
 			return nil, err
 		}
-		details = append(details, "filter "+condition)
+		beside = req != nil
 	}
-	if c.byKey() && canGetRow(c.env, t) {
-		return explain.Step(title, nil, keyLookup(t, details...)), nil
-	}
-	if t.Partitioned() {
-		details = slices.Insert(details, 0, explain.Partitions(t, c.filter))
-	}
-	return explain.Step(title, nil, explain.Scan(t, c.filter, details...)), nil
-}
-
-func keyLookup(t *catalog.Table, details ...string) []string {
-	return explain.Step("storage: primary key lookup in "+explain.TableName(t), details)
-}
-
-func conditionText(where *ast.Node) (string, error) {
-	query := &pg.SelectStmt{TargetList: []*pg.Node{resultTarget(ast.Clone(where))}, Op: pg.SetOperation_SETOP_NONE,
-		LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT}
-	text, err := ast.QueryText(&pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: query}})
-	return explain.Shortened(strings.TrimPrefix(text, "SELECT ")), err
-}
-
-// explainQuery describes a query as Runner.Select runs it.
-func (w *Writer) explainQuery(ctx context.Context, env *plan.Env, query *sqlfront.Select) ([]string, error) {
-	unpadded := *env
-	unpadded.Unpadded = true
-	return w.Runner.Explain(ctx, unpadded, query)
-}
-
-// ExplainInsert describes Insert.
-func (w *Writer) ExplainInsert(ctx context.Context, env *plan.Env, s *sqlfront.Insert) ([]string, error) {
-	p, err := prepare(w.Catalog.State(), env, s)
+	rows, err := w.Runner.ExplainWrite(ctx, state, env, p.rows, beside)
 	if err != nil {
 		return nil, err
 	}
+	if insert, ok := s.(*sqlfront.Insert); ok {
+		return r.explainInsert(ctx, insert, rows, beside)
+	}
+	title := "update "
+	if p.operation == storagev1.Operation_OPERATION_DELETE {
+		title = "delete from "
+	}
+	return explain.Step(title+explain.TableName(p.table), nil, rows), nil
+}
+
+// explainInsert describes an INSERT. rows describes the plan of ON CONFLICT and RETURNING.
+func (r *running) explainInsert(ctx context.Context, s *sqlfront.Insert, rows []string, beside bool) (_ []string, err error) {
 	source := []string{fmt.Sprintf("values: %d row(s)", len(s.Rows))}
-	switch {
-	case s.Select != nil:
-		source, err = w.explainQuery(ctx, env, s.Select)
-	case p.engine:
-		source, err = w.explainQuery(ctx, env, p.valuesQuery(s))
+	if s.Select != nil {
+		unpadded := *r.env
+		unpadded.Unpadded = true
+		source, err = r.writer.Runner.Explain(ctx, unpadded, s.Select)
+	} else if r.values != nil && len(r.Values.Tables) > 0 {
+		source, err = r.writer.Runner.ExplainWrite(ctx, r.state, r.env, r.values, false)
 	}
-	title := "insert into " + explain.TableName(p.table)
-	switch c := p.conflict; {
-	case c == nil:
-		return explain.Step(title, nil, source), err
-	case !c.looks(env):
-		return explain.Step(title, []string{"on conflict do nothing: storage skips the rows when it writes"}, source), err
+	inputs := [][]string{source}
+	var details []string
+	switch {
+	case r.Plan.Write.Conflict == nil:
+	case !r.looks(r.env):
+		details = []string{"on conflict do nothing: storage skips the rows when it writes"}
+	case len(r.Plan.Write.Sets) == 0:
+		details, inputs = []string{"on conflict do nothing"}, append(inputs, r.explainLookup(beside))
 	default:
-		return explain.Step(title, []string{c.explainAction()}, source, c.explainLookup(env, s.Select == nil && len(s.Rows) == 1)), err
+		details, inputs = []string{"on conflict do update"}, append(inputs, r.explainLookup(beside))
 	}
+	if len(r.Tables) > 0 {
+		inputs = append(inputs, rows)
+	}
+	return explain.Step("insert into "+explain.TableName(r.table), details, inputs...), err
 }
 
-func (c *conflict) explainAction() string {
-	switch {
-	case c.change == nil:
-		return "on conflict do nothing"
-	case c.change.engine:
-		return "on conflict do update: one query for each conflicting row"
-	}
-	return "on conflict do update"
-}
-
-// explainLookup describes Writer.lookUp. The proposed rows are not computed, so any values of their types stand for them.
-func (c *conflict) explainLookup(env *plan.Env, oneRow bool) []string {
-	t := c.table
-	if oneRow && c.byPrimaryKey() && canGetRow(env, t) {
-		return keyLookup(t)
-	}
-	sample := proposal{values: make([]datum.Datum, len(t.Columns))}
-	for _, key := range c.keys {
-		for _, position := range key {
-			sample.values[position] = datum.Zero(t.Columns[position].Type)
-		}
-		sample.keys = append(sample.keys, "("+joined(columnNames(t, key))+")")
-	}
-	if len(sample.keys) == 0 {
+// explainLookup describes how conflicting rows are found. The proposed rows are not computed, so any values of their
+// types stand for them.
+func (r *running) explainLookup(beside bool) []string {
+	t, c := r.table, &conflicts{Conflict: r.Plan.Write.Conflict, table: r.table}
+	if len(c.Keys) == 0 {
 		return []string{"no lookup: the table has no unique key"}
 	}
-	return explain.Scan(t, c.filter([]proposal{sample}), "filter "+strings.Join(sample.keys, " or ")+" of the proposed rows")
+	sample, names := make([]datum.Datum, len(t.Columns)), make([]string, len(c.Keys))
+	for i, key := range c.Keys {
+		names[i] = "(" + rowwrite.KeyText(t, key) + ")"
+	}
+	keys := strings.Join(names, " or ") + " of the proposed rows"
+	if beside && (!t.Partitioned() || len(r.Rows) == 1) {
+		return explain.Step("storage: unique key lookup in "+explain.TableName(t), []string{"by " + keys})
+	}
+	for _, position := range slices.Concat(c.Keys...) {
+		sample[position] = datum.Zero(t.Columns[position].Type)
+	}
+	return explain.Scan(t, c.filter([][]datum.Datum{sample}), "filter "+keys)
 }

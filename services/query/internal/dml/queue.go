@@ -12,9 +12,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
-// UPDATE, DELETE and ON CONFLICT read rows and write what depends on them: when two do so with one row at the same time, one has read in vain. Many statements that count in one
-// row would spend their time on that, and some would never succeed. So those of this node that name the same row, or have the same condition, run one after
-// the other, each as long as its deadline allows. What other nodes write meanwhile is found by the expected versions, as ever.
+// Statements that compute their rows in the query role read rows and write values that depend on them. When two do so
+// with one row at the same time, one has read in vain, and of many that count in one row some would never succeed. So
+// the statements of this node that name the same row, or have the same text and parameters, run one after the other.
+// The expected versions find the writes of other nodes.
 
 // queue waits for the turn of a statement that changes what keys name; leave lets the next one go on. Statements of a transaction write nothing yet, and do not wait.
 func (w *Writer) queue(ctx context.Context, env *plan.Env, keys []string) (leave func(), err error) {
@@ -43,18 +44,19 @@ func queueOf(t *catalog.Table, id catalog.Identity) []byte {
 	return append(name, 0)
 }
 
-// contended names the row that an UPDATE or DELETE is about, or else its condition.
-func (c *change) contended() []string {
-	name := queueOf(c.table, c.id)
-	if c.key != nil {
-		for _, value := range c.key {
-			name = datum.Append(name, value)
-		}
+// contended names the row that an UPDATE or DELETE is about, or else the statement.
+func (r *running) contended(ctx context.Context) []string {
+	if r.env.Transaction != nil {
+		return nil
+	}
+	name := queueOf(r.table, r.env.Identity)
+	if r.byKey {
+		// An error leaves the name shorter, which only lets more statements wait for each other.
+		name, _ = proto.MarshalOptions{Deterministic: true}.MarshalAppend(name, r.rows.Filter(ctx, r.rowsEnv, r.Target))
 		return []string{string(name)}
 	}
-	// An error leaves the name shorter, which only lets more statements wait for each other.
-	name, _ = proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(name, '?'), c.where)
-	for _, p := range c.env.Params {
+	name = append(name, r.statement.Text()...)
+	for _, p := range r.env.Params {
 		name = datum.Append(name, p)
 	}
 	return []string{string(name)}

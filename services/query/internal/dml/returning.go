@@ -2,6 +2,7 @@ package dml
 
 import (
 	"bytes"
+	"context"
 	"slices"
 	"sync"
 
@@ -12,150 +13,62 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/pgrow"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	"github.com/kalamdb/kalamdb-go/internal/rowform"
+	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
+	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/storedrow"
 )
 
-// returning computes the rows of RETURNING from the rows that the storage role stored.
+// RETURNING is computed from the rows that storage has stored. Entries that read other tables are computed earlier,
+// together with their row, and kept by the row's key.
+
+// returning describes the result of RETURNING.
 type returning struct {
-	table    *catalog.Table
-	columns  []catalog.Column
-	programs []*predicate.Program
-	schema   *arrow.Schema
-	// types are those of the columns as PostgreSQL's clients see them.
+	schema  *arrow.Schema
+	columns []catalog.Column
+	// types are those of the columns as PostgreSQL's clients see them; nil if the gateway has to write the rows.
 	types []catalog.Type
 	// encodedSchema returns the first message of an Arrow IPC stream.
 	encodedSchema func() ([]byte, error)
-	// versioned says that a value depends on the _seq of its row.
-	versioned bool
+	// versioned says that a value depends on the _seq of its row, and early that one is a tree.Returned with Early.
+	versioned, early bool
 }
 
-// newReturning binds the list. An expression that only the query engine knows is refused: the rows
-// are written before it could be computed.
-func newReturning(t *catalog.Table, name ast.Name, alias string, tree *ast.Tree, list []*ast.Node, env *plan.Env) (*returning, error) {
-	r := &returning{table: t}
-	for _, item := range list {
-		target := item.GetResTarget()
-		if star(target.GetVal()) {
-			r.addAll(t, env.Declared)
-			continue
-		}
-		program, err := compile(target.GetVal(), tree, t, alias, env)
-		if dberr.Is(err, dberr.Unsupported) {
-			return nil, dberr.New(dberr.Unsupported, "RETURNING takes columns and simple expressions: %w", err)
-		}
-		if err != nil {
-			return nil, err
-		}
-		r.add(resultColumn(target.GetName(), target.GetVal(), program, t), program)
-	}
-	var err error
-	r.schema, err = rowbatch.ShownSchema(r.columns)
-	r.encodedSchema = sync.OnceValues(func() ([]byte, error) { return rowbatch.EncodeSchema(r.schema, memory.DefaultAllocator) })
-	return r, err
-}
-
-// Returned is the schema of the rows that a statement's RETURNING gives; nil when it has none.
-func (w *Writer) Returned(env *plan.Env, s sqlfront.Statement) (*arrow.Schema, error) {
-	var name ast.Name
-	var alias string
-	var tree *ast.Tree
-	var list []*ast.Node
-	switch s := s.(type) {
-	case *sqlfront.Insert:
-		name, alias, tree, list = s.Table, s.Alias, s.Tree, s.Returning
-	case *sqlfront.Update:
-		name, alias, tree, list = s.Table, s.Alias, s.Tree, s.Returning
-	case *sqlfront.Delete:
-		name, alias, tree, list = s.Table, s.Alias, s.Tree, s.Returning
-	}
-	if list == nil {
-		return nil, nil
-	}
-	t, err := table(w.Catalog.State(), env.Namespace, name)
+func newReturning(p *prepared) (*returning, error) {
+	schema, columns, formable, err := p.rows.Returned()
 	if err != nil {
 		return nil, err
 	}
-	r, err := newReturning(t, name, alias, tree, list, env)
-	if err != nil {
-		return nil, err
+	r, w := &returning{schema: schema, columns: columns}, p.Plan.Write
+	for i := 0; formable && i < len(columns); i++ {
+		r.types = append(r.types, pgrow.TypeOf(&columns[i]))
 	}
-	return r.schema, nil
+	r.encodedSchema = sync.OnceValues(func() ([]byte, error) { return rowbatch.EncodeSchema(schema, memory.DefaultAllocator) })
+	r.early = slices.ContainsFunc(w.Returning, func(e tree.Returned) bool { return e.Early })
+	r.versioned = slices.ContainsFunc(w.Written, func(at tree.RowSlot) bool {
+		return at.Column == catalog.SeqColumnID || at.Column == catalog.UpdatedColumnID
+	})
+	return r, nil
 }
 
-// star reports whether a target is *, or table.*.
-func star(n *ast.Node) bool {
-	fields := n.GetColumnRef().GetFields()
-	return len(fields) > 0 && fields[len(fields)-1].GetAStar() != nil
-}
-
-// addAll adds what SELECT * shows.
-func (r *returning) addAll(t *catalog.Table, declared bool) {
-	columns := t.VisibleColumns()
-	if !declared {
-		columns = append(columns, shownSystemColumns(t)...)
-	}
-	for _, c := range columns {
-		program, err := predicate.Compile(predicate.Column(c.ID), t)
-		if err == nil { // a column of the table always compiles
-			r.add(c, program)
-		}
-	}
-}
-
-// shownSystemColumns are the system columns of SELECT * (spec 1.7).
-func shownSystemColumns(t *catalog.Table) []catalog.Column {
-	if t.Kind == catalog.StreamTable {
-		return catalog.SystemColumns[:1] // _seq
-	}
-	return catalog.SystemColumns
-}
-
-func (r *returning) add(c catalog.Column, p *predicate.Program) {
-	r.columns = append(r.columns, c)
-	r.programs = append(r.programs, p)
-	r.types = append(r.types, pgrow.TypeOf(&c))
-	r.versioned = r.versioned || slices.Contains(p.Columns(), catalog.SeqColumnID) || slices.Contains(p.Columns(), catalog.UpdatedColumnID)
-}
-
-// resultColumn names and types a column of the result, as SELECT would.
-func resultColumn(alias string, n *ast.Node, p *predicate.Program, t *catalog.Table) catalog.Column {
-	name := "?column?"
-	if fields := n.GetColumnRef().GetFields(); len(fields) > 0 {
-		name = fields[len(fields)-1].GetString_().GetSval()
-		if c, ok := t.Column(name); ok {
-			out := *c
-			if alias != "" {
-				out.Name = alias
-			}
-			return out
-		}
-	} else if call := callName(n); call != "" {
-		name = call
-	}
-	if alias != "" {
-		name = alias
-	}
-	typ := p.Type()
-	if typ.Kind == 0 { // NULL, which PostgreSQL gives as text
-		typ = catalog.Type{Kind: catalog.Text}
-	}
-	return catalog.Column{Name: name, Type: typ}
-}
-
-// Output says how the caller wants the rows of RETURNING. The zero Output asks for an Arrow IPC stream of any size.
+// Output says how the caller wants the rows of RETURNING.
 type Output struct {
-	// Postgres, if set, is a form of ROW_FORMAT_POSTGRES in which the rows are written instead, up to postgresBytesMax.
+	// Postgres, if set, is a form of ROW_FORMAT_POSTGRES in which the rows are written, up to postgresBytesMax. Otherwise
+	// they are an Arrow IPC stream.
 	Postgres *storagev1.RowForm
-	// Fits refuses a result that has too many bytes. It is asked before anything is written.
-	Fits func(bytes int) error
+	// BytesLeft bounds the result, and TooLarge is the error of a larger one. That is found out before anything is written.
+	BytesLeft int
+	TooLarge  error
+}
+
+func (o *Output) fits(bytes int) error {
+	if bytes > o.BytesLeft {
+		return o.TooLarge
+	}
+	return nil
 }
 
 // postgresBytesMax bounds rows in PostgreSQL's form, as for short reads: the gateway sends them at once, and charges only Arrow
@@ -168,76 +81,139 @@ type Returned struct {
 	Postgres bool
 }
 
+// outcome is the rows of one part, in the statement's order.
+type outcome struct {
+	part *rowwrite.Part
+	*storagev1.TableWriteResult
+}
+
+// earlyKey names the row that early values belong to.
+type earlyKey struct {
+	part *rowwrite.Part
+	key  string
+}
+
+func keyOf(p *rowwrite.Part, row *rowwrite.Row) earlyKey {
+	var key []byte
+	for _, position := range row.Table.Key() {
+		key = datum.Append(key, row.Values[position])
+	}
+	return earlyKey{p, string(key)}
+}
+
+// earlyValueBytes is counted for each early value besides its string.
+const earlyValueBytes = 8
+
+// keepEarly returns a rowwrite.Batch.Added that evaluates the early entries for each row.
+func (r *running) keepEarly(s *rowwrite.Statement, b *rowwrite.Batch) func(*rowwrite.Part) error {
+	if r.sent.early == nil {
+		r.sent.early = map[earlyKey][]datum.Datum{}
+	}
+	size := 0
+	return func(p *rowwrite.Part) error {
+		row := &rowwrite.Row{Row: b.Row, Table: r.table, Deleted: r.operation == storagev1.Operation_OPERATION_DELETE}
+		key, values := keyOf(p, row), make([]datum.Datum, len(s.Returning))
+		if r.sent.early[key] != nil { // storage keeps the first of two rows with one key, or neither
+			return nil
+		}
+		if err := s.Returned(row, true, values); err != nil {
+			return err
+		}
+		for i, d := range values {
+			values[i], size = d.Clone(), size+earlyValueBytes+d.Size()
+		}
+		r.sent.early[key] = values
+		return r.sent.Output.fits(size)
+	}
+}
+
 // preview is the result of RETURNING for rows that were about to be written.
 type preview struct {
-	of       *returning
+	of       *running
 	rows     [][]byte
 	returned *Returned
 }
 
-// preview computes the rows from those that are about to be written, except their versions. What cannot be computed or returned has to be found now:
-// afterwards the statement would fail, and have written.
-func (r *returning) preview(env *plan.Env, b *batch, s *Sent) error {
-	rows := [][]byte{}
-	for _, p := range b.parts {
-		if _, done := s.done[p.number]; !done {
-			rows = append(append(append(rows, p.write.GetRows()...), p.changed.GetRows()...), p.same.Rows...)
+// preview computes the result from the rows that are about to be written, except their versions. A result that cannot be
+// computed or returned has to be found now: afterwards the statement would fail, and have written.
+func (r *running) preview(ctx context.Context, b *rowwrite.Batch) (err error) {
+	seen, outcomes := preview{of: r}, make([]outcome, 0, len(b.Parts))
+	for _, p := range b.Parts {
+		if !r.sent.has(p.Number) {
+			first := len(seen.rows)
+			seen.rows = p.AppendReturned(seen.rows)
+			rows := seen.rows[first:]
+			outcomes = append(outcomes, outcome{p, &storagev1.TableWriteResult{Rows: rows, Seqs: make([]uint64, len(rows))}})
 		}
 	}
-	returned, err := r.encode(env, s.Output.Postgres, rowList{rows, make([]uint64, len(rows))}, b.operation == storagev1.Operation_OPERATION_DELETE)
-	if err != nil {
+	if seen.returned, err = r.encode(ctx, r.sent, outcomes); err != nil {
 		return err
 	}
-	s.preview = preview{r, rows, returned}
-	if s.Output.Fits == nil {
-		return nil
-	}
-	return s.Output.Fits(len(returned.Encoded))
+	r.sent.preview = seen
+	return r.sent.Output.fits(len(seen.returned.Encoded))
 }
 
-// build computes the rows. That is the preview if storage has stored the same rows, and their versions are not shown.
-func (r *returning) build(env *plan.Env, s *Sent, written []*storagev1.TableWriteResult, deleted bool) (*Returned, error) {
-	var all rowList
-	for _, part := range written {
-		if n := len(part.GetRows()); n != len(part.GetSeqs()) {
-			return nil, dberr.New(dberr.Internal, "the storage role returned %d rows for %d versions", n, len(part.GetSeqs()))
+// returned computes the result. That is the preview if storage has stored the same rows, and their versions are not shown.
+func (r *running) returned(ctx context.Context, s *Sent, outcomes []outcome) (*Returned, error) {
+	same, rest := s.preview.of == r && !r.returning.versioned, s.preview.rows
+	for _, o := range outcomes {
+		n := len(o.GetRows())
+		if n != len(o.GetSeqs()) {
+			return nil, dberr.New(dberr.Internal, "the storage role returned %d rows for %d versions", n, len(o.GetSeqs()))
 		}
-		all.Rows, all.Seqs = append(all.Rows, part.GetRows()...), append(all.Seqs, part.GetSeqs()...)
+		if same = same && n <= len(rest) && slices.EqualFunc(rest[:n], o.GetRows(), bytes.Equal); same {
+			rest = rest[n:]
+		}
 	}
-	if s.preview.of == r && !r.versioned && slices.EqualFunc(s.preview.rows, all.Rows, bytes.Equal) {
+	if same && len(rest) == 0 {
 		return s.preview.returned, nil
 	}
-	return r.encode(env, s.Output.Postgres, all, deleted)
+	return r.encode(ctx, s, outcomes)
 }
 
-// encode computes the rows and writes them in PostgreSQL's form, or as Arrow if that is nil or they are too large for it.
-func (r *returning) encode(env *plan.Env, postgres *storagev1.RowForm, rows rowList, deleted bool) (*Returned, error) {
-	if postgres != nil {
-		w, err := rowform.New(postgres, r.types)
+// encode computes the rows and writes them in PostgreSQL's form, or as Arrow if that is not wanted or they are too large.
+func (r *running) encode(ctx context.Context, s *Sent, outcomes []outcome) (*Returned, error) {
+	if s.Output.Postgres != nil && r.returning.types != nil {
+		w, err := rowform.New(s.Output.Postgres, r.returning.types)
 		if err != nil {
 			return nil, err
 		}
-		if err := r.each(env, rows, deleted, w.Append); err != nil {
+		err = r.eachReturned(ctx, s, outcomes, func(values []datum.Datum) error {
+			if w.Len() > postgresBytesMax {
+				return nil
+			}
+			return w.Append(values)
+		})
+		if err != nil {
 			return nil, err
 		}
 		if w.Len() <= postgresBytesMax {
 			return &Returned{Encoded: w.Finish(), Postgres: true}, nil
 		}
 	}
-	schema, err := r.encodedSchema()
+	return r.encodeArrow(ctx, s, outcomes)
+}
+
+func (r *running) encodeArrow(ctx context.Context, s *Sent, outcomes []outcome) (*Returned, error) {
+	schema, err := r.returning.encodedSchema()
 	if err != nil {
 		return nil, err
 	}
-	b := rowbatch.NewBuilder(memory.DefaultAllocator, r.schema, r.columns)
+	b := rowbatch.NewBuilder(memory.DefaultAllocator, r.returning.schema, r.returning.columns)
 	defer b.Release()
-	err = r.each(env, rows, deleted, func(values []datum.Datum) error {
+	err = r.eachReturned(ctx, s, outcomes, func(values []datum.Datum) error {
+		size := 0
 		for i, v := range values {
+			size += v.Size()
+			if err := s.Output.fits(size); err != nil {
+				return err
+			}
 			if err := b.Append(i, v); err != nil {
 				return err
 			}
 		}
 		b.EndRow()
-		return nil
+		return s.Output.fits(b.Bytes() / 2) // an estimate, which bounds the memory. The encoded size decides.
 	})
 	if err != nil {
 		return nil, err
@@ -251,29 +227,35 @@ func (r *returning) encode(env *plan.Env, postgres *storagev1.RowForm, rows rowL
 	return &Returned{Encoded: rowbatch.Stream(schema, message)}, nil
 }
 
-// each computes the values of each row. visit must not keep them.
-func (r *returning) each(env *plan.Env, rows rowList, deleted bool, visit func([]datum.Datum) error) error {
-	row, values := storedrow.New(r.table), make([]datum.Datum, len(r.programs))
-	row.Deleted = deleted
-	penv := predicateEnv(env)
-	for i, encoded := range rows.Rows {
-		if err := rowcodec.DecodeStored(encoded, r.table, &row.Row); err != nil {
-			return err
-		}
-		row.Seq = rows.Seqs[i]
-		for j, p := range r.programs {
-			v, err := p.Eval(penv, row)
-			if err == nil && !v.IsNull() {
-				v, err = datum.Convert(datum.Shown(v, &r.columns[j]), r.columns[j].Type)
-			}
-			if err != nil {
-				return err
-			}
-			values[j] = v
-		}
-		if err := visit(values); err != nil {
-			return err
-		}
+var errEarlyGone = dberr.New(dberr.InvalidOperation, "an earlier attempt of the request has written its rows, but the values that RETURNING takes from "+
+	"other tables are not stored with them: read them with a query")
+
+// eachReturned computes the values of each row. visit must not keep them.
+func (r *running) eachReturned(ctx context.Context, sent *Sent, outcomes []outcome, visit func([]datum.Datum) error) error {
+	rows := 0
+	for _, o := range outcomes {
+		rows += len(o.GetRows())
 	}
-	return nil
+	row, values := rowwrite.NewRow(r.table), make([]datum.Datum, len(r.returning.columns))
+	row.Deleted = r.operation == storagev1.Operation_OPERATION_DELETE
+	return r.writer.Runner.RunWrite(ctx, r.state, r.rowsEnv, r.rows, rows <= shortRowsMax, func(x *rowexec.Execution) error {
+		s := rowwrite.Statement{Write: r.Plan.Write, Execution: x}
+		for _, o := range outcomes {
+			for i, encoded := range o.GetRows() {
+				if err := rowcodec.DecodeStored(encoded, r.table, &row.Row); err != nil {
+					return err
+				}
+				if row.Seq = o.GetSeqs()[i]; r.returning.early && copy(values, sent.early[keyOf(o.part, row)]) == 0 {
+					return errEarlyGone
+				}
+				if err := s.Returned(row, false, values); err != nil {
+					return err
+				}
+				if err := visit(values); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
 }

@@ -23,11 +23,13 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
+	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/account"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/attempt"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
 )
@@ -158,7 +160,7 @@ func (f *forwarder) send(ctx context.Context, req *queryv1.WriteStreamRequest) a
 		first := catalog.IdentityFromProto(req.GetIdentity())
 		f.user = &first
 	}
-	var b *batch
+	var b *rowwrite.Batch
 	err := f.streams.Catalog.CatchUp(ctx, func() (err error) {
 		b, err = f.streams.decode(ctx, *f.user, req)
 		return err
@@ -171,10 +173,10 @@ func (f *forwarder) send(ctx context.Context, req *queryv1.WriteStreamRequest) a
 	a := answer{again: func(ctx context.Context, number uint32) (*storagev1.WriteResponse, error) {
 		return f.streams.writeAgain(ctx, user, req, id, number)
 	}}
-	for _, p := range b.parts {
-		l := f.lane(p.place.Shard)
-		l.send(ctx, b.request(p, id, false))
-		a.parts = append(a.parts, sentPart{l, p.number})
+	for _, p := range b.Parts {
+		l := f.lane(p.Place.Shard)
+		l.send(ctx, b.Request(p, id))
+		a.parts = append(a.parts, sentPart{l, p.Number})
 	}
 	return a
 }
@@ -187,11 +189,11 @@ func (s *RowStreams) writeAgain(ctx context.Context, id catalog.Identity, req *q
 		if err != nil {
 			return err
 		}
-		p := b.byNumber[number]
-		if p == nil { // the table was dropped and made anew meanwhile
-			return dberr.New(dberr.InvalidOperation, "%s was dropped and created again", b.table.QualifiedName())
+		at := slices.IndexFunc(b.Parts, func(p *rowwrite.Part) bool { return p.Number == number })
+		if at < 0 { // the table was dropped and made anew meanwhile
+			return dberr.New(dberr.InvalidOperation, "%s was dropped and created again", b.Table.QualifiedName())
 		}
-		resp, err = s.Storage.Write(ctx, b.request(p, request, false))
+		resp, err = s.Storage.Write(ctx, b.Request(b.Parts[at], request))
 		return err
 	})
 	return resp, err
@@ -277,7 +279,7 @@ func affected(w *storagev1.WriteResponse) uint64 {
 }
 
 // decode binds one batch and encodes its rows.
-func (s *RowStreams) decode(ctx context.Context, id catalog.Identity, req *queryv1.WriteStreamRequest) (*batch, error) {
+func (s *RowStreams) decode(ctx context.Context, id catalog.Identity, req *queryv1.WriteStreamRequest) (*rowwrite.Batch, error) {
 	if as := req.GetAsUser(); as != "" && as != id.UserID {
 		role, err := account.TargetRole(ctx, s.Catalog, as)
 		if err != nil {
@@ -297,9 +299,10 @@ func (s *RowStreams) decode(ctx context.Context, id catalog.Identity, req *query
 	if !ok {
 		return nil, state.NoTable(namespace, name)
 	}
-	tg, err := bind(state, id, t)
+	var allowed rowpolicy.Writes
+	err := access.Write(id, t)
 	if err == nil {
-		err = tg.by(ctx, s.Policies, time.Now().UnixMicro(), catalog.PolicyInsert, false)
+		allowed, err = s.Policies.Writes(ctx, rowpolicy.Caller{Identity: id, NowUS: time.Now().UnixMicro()}, t, catalog.PolicyInsert, false)
 	}
 	if dberr.Is(err, dberr.PermissionDenied) {
 		s.Audit.Add(audit.By(id, "INSERT", t.QualifiedName()).With(err))
@@ -307,12 +310,13 @@ func (s *RowStreams) decode(ctx context.Context, id catalog.Identity, req *query
 	if err != nil {
 		return nil, err
 	}
-	b := tg.newBatch(storagev1.Operation_OPERATION_INSERT, handling{}, s.Long)
+	b := rowwrite.NewBatch(rowwrite.Config{Table: t, Identity: id, Shards: state.Shards, CatalogVersion: state.Version,
+		Operation: storagev1.Operation_OPERATION_INSERT, Checks: allowed.Checks})
 	switch rows := req.GetRows().(type) {
 	case *queryv1.WriteStreamRequest_RowSet:
-		err = b.addRowSet(rows.RowSet)
+		err = addRowSet(b, s.Long.Begin(id.UserID), rows.RowSet)
 	case *queryv1.WriteStreamRequest_ArrowIpc:
-		err = b.addArrow(rows.ArrowIpc)
+		err = addArrow(b, s.Long.Begin(id.UserID), rows.ArrowIpc)
 	default:
 		err = dberr.New(dberr.InvalidArgument, "the batch holds no rows: neither arrow_ipc nor row_set is set")
 	}
@@ -331,14 +335,14 @@ func (s *RowStreams) tableName(req *queryv1.WriteStreamRequest) (namespace, name
 	return namespace, name
 }
 
-func (b *batch) addRowSet(set *queryv1.RowSet) error {
-	positions, err := writableAll(b.table, folded(set.GetColumns()))
+func addRowSet(b *rowwrite.Batch, work *longwork.Work, set *queryv1.RowSet) error {
+	positions, err := bind.WritableColumns(b.Table, folded(set.GetColumns()))
 	if err != nil {
 		return err
 	}
-	return b.work.Pieces(len(set.GetRows()), func(from, to int) error {
+	return work.Pieces(len(set.GetRows()), func(from, to int) error {
 		for i, r := range set.GetRows()[from:to] {
-			if err := b.addValues(r, positions, from+i+1); err != nil {
+			if err := addValues(b, r, positions, from+i+1); err != nil {
 				return err
 			}
 		}
@@ -347,24 +351,24 @@ func (b *batch) addRowSet(set *queryv1.RowSet) error {
 }
 
 // addValues encodes a row, the n-th of its set.
-func (b *batch) addValues(r *queryv1.RowValues, positions []int, n int) error {
+func addValues(b *rowwrite.Batch, r *queryv1.RowValues, positions []int, n int) error {
 	if len(r.GetValues()) != len(positions) {
 		return dberr.New(dberr.InvalidArgument, "row %d has %d values for %d columns", n, len(r.GetValues()), len(positions))
 	}
-	b.row.Reset()
+	b.Row.Reset()
 	for j, v := range r.GetValues() {
-		if err := b.put(positions[j], paramDatum(v), n); err != nil {
+		if err := b.Put(positions[j], paramDatum(v)); err != nil {
 			return err
 		}
 	}
-	return b.add()
+	return b.Insert()
 }
 
 // batchBytesMax bounds one Arrow batch of a client, as sent and as decoded.
 const batchBytesMax = 64 << 20
 
 // addArrow encodes the rows of an Arrow IPC stream, columns by name.
-func (b *batch) addArrow(data []byte) error {
+func addArrow(b *rowwrite.Batch, work *longwork.Work, data []byte) error {
 	schema, records, err := rowbatch.Decode(memory.DefaultAllocator, data, batchBytesMax)
 	if err != nil {
 		return err
@@ -385,12 +389,12 @@ func (b *batch) addArrow(data []byte) error {
 	if len(names) == 0 {
 		return dberr.New(dberr.InvalidArgument, "the batch has no columns that can be written")
 	}
-	positions, err := writableAll(b.table, folded(names))
+	positions, err := bind.WritableColumns(b.Table, folded(names))
 	if err != nil {
 		return err
 	}
 	for _, r := range records {
-		b.work.Rows(b.rows+int(r.NumRows()), func() { err = b.addRecord(r, positions, from) })
+		work.Rows(b.Rows()+int(r.NumRows()), func() { err = addRecord(b, r, positions, from) })
 		if err != nil {
 			return err
 		}
@@ -408,31 +412,31 @@ func folded(names []string) []string {
 }
 
 // addRecord encodes a record's rows. Field from[i] goes to column positions[i].
-func (b *batch) addRecord(r arrow.RecordBatch, positions, from []int) error {
-	columns := rowbatch.ColumnsOf(r.Schema())
+func addRecord(b *rowwrite.Batch, r arrow.RecordBatch, positions, from []int) error {
+	columns := rowbatch.InputColumns(r.Schema())
 	texts := make([]*array.String, len(positions)) // most values are texts of a column that takes any
 	for i, p := range positions {
-		if c, ok := r.Column(from[i]).(*array.String); ok && columns[from[i]].Type.Kind == catalog.Text && takesAny(&b.table.Columns[p], datum.KindText) {
+		if t, ok := rowbatch.ListType(r.Schema().Field(from[i])); ok && b.Table.Columns[p].Type.Kind == catalog.Array {
+			columns[from[i]].Type = t
+		}
+		if c, ok := r.Column(from[i]).(*array.String); ok && columns[from[i]].Type.Kind == catalog.Text && rowwrite.TakesAny(&b.Table.Columns[p], datum.KindText) {
 			texts[i] = c
 		}
 	}
-	if len(b.parts) == 1 {
-		w := b.parts[0].write
-		w.Rows = slices.Grow(w.Rows, int(r.NumRows()))
-	}
+	b.Grow(int(r.NumRows()))
 	for row := range int(r.NumRows()) {
-		b.row.Reset()
+		b.Row.Reset()
 		for i, p := range positions {
 			if c := texts[i]; c != nil && c.IsValid(row) {
-				b.row.Put(p, datum.Text(c.Value(row)))
+				b.Row.Put(p, datum.Text(c.Value(row)))
 				continue
 			}
 			v := rowbatch.DatumShared(r.Column(from[i]), row, columns[from[i]].Type)
-			if err := b.put(p, v, b.rows+1); err != nil {
+			if err := b.Put(p, v); err != nil {
 				return err
 			}
 		}
-		if err := b.add(); err != nil {
+		if err := b.Insert(); err != nil {
 			return err
 		}
 	}

@@ -1,12 +1,8 @@
 package dml
 
-// The rows of a statement arrive, by partition. This file makes one storage request of each partition, with an id that is the same in every attempt,
-// sends it to the leader of the partition's shard, and makes the statement's result of the answers. Statements between BEGIN and COMMIT are kept
-// instead (transact.go).
-
 import (
+	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -14,12 +10,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
+	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/attempt"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
+
+// The rows of a statement arrive, by partition. This file makes one storage request of each partition, with an id that is the same in every attempt,
+// sends it to the leader of the partition's shard, and makes the statement's result of the answers. Statements between BEGIN and COMMIT are kept
+// instead (transact.go).
 
 // writesAtOnce bounds the partitions one statement writes at the same time.
 const writesAtOnce = 8
@@ -30,21 +31,26 @@ type Sent struct {
 	// Output is how the rows of RETURNING are wanted. Statements of a transaction always return Arrow.
 	Output  Output
 	preview preview
-	// conflict is the statement's ON CONFLICT, once it has looked which rows are there; nil else.
-	conflict *conflict
+	// early are the values of the early entries of RETURNING.
+	early map[earlyKey][]datum.Datum
 
 	mu   sync.Mutex // guards done while several parts are written
-	done map[uint32]writtenPart
+	done []writtenPart
 }
 
 // writtenPart is a part that was written, as it was then: another attempt may find other rows there.
 type writtenPart struct {
-	part *part
+	part *rowwrite.Part
 	resp *storagev1.WriteResponse
 }
 
 // NewSent begins a statement.
-func NewSent() *Sent { return &Sent{done: map[uint32]writtenPart{}} }
+func NewSent() *Sent { return &Sent{} }
+
+// has reports whether a partition was written.
+func (s *Sent) has(number uint32) bool {
+	return slices.ContainsFunc(s.done, func(w writtenPart) bool { return w.part.Number == number })
+}
 
 // Explain says of a failed statement that a part of it was done.
 func (s *Sent) Explain(err error) error {
@@ -71,51 +77,66 @@ func partly(err error, done int) error {
 		"partition only)", err, done).With("partitions_written", strconv.Itoa(done))
 }
 
-// send writes a batch and builds the statement's result. A part without rows is not sent, unless an earlier
-// attempt of the request may be the reason that nothing is left to write: storage knows, and if it has not
-// seen that attempt it refuses it from now on.
-func (w *Writer) send(ctx context.Context, env *plan.Env, b *batch, s *Sent, verb string, ret *returning) (*Result, error) {
-	if env.Transaction != nil {
-		return w.stage(env, b, verb, ret)
+// send writes a batch and builds the statement's result. scope lists the partitions that the statement can write; nil
+// means all. A part without rows is not sent, unless an earlier attempt of the request may be the reason that nothing is
+// left to write: storage knows, and if it has not seen that attempt it refuses it from now on.
+func (r *running) send(ctx context.Context, b *rowwrite.Batch, scope []uint32) (*Result, error) {
+	if r.env.Transaction != nil {
+		return r.stage(ctx, b, scope)
 	}
-	repeated := requestid.Repeated(ctx) && b.table.Kind != catalog.StreamTable
+	repeated := requestid.Repeated(ctx) && r.table.Kind != catalog.StreamTable
 	if repeated { // what an earlier attempt wrote is what counts, and it could be returned
-		b.addScope()
-	} else if ret != nil {
-		if err := ret.preview(env, b, s); err != nil {
+		addScope(b, scope)
+	} else if r.returning != nil {
+		if err := r.preview(ctx, b); err != nil {
 			return nil, err
 		}
 	}
 	var reqs []*storagev1.WriteRequest
-	var parts []*part
-	for _, p := range b.parts {
-		if _, done := s.done[p.number]; done || p.empty() && !repeated && p.lease == nil {
+	var parts []*rowwrite.Part
+	for _, p := range b.Parts {
+		if r.sent.has(p.Number) || p.Empty() && !repeated && p.Lease == nil {
 			continue
 		}
-		req := b.request(p, requestid.From(ctx), ret != nil)
-		req.Fence = p.empty() && repeated
+		req := b.Request(p, requestid.From(ctx))
+		req.Fence = p.Empty() && repeated
 		reqs, parts = append(reqs, req), append(parts, p)
 	}
-	if err := w.writeAll(ctx, reqs, parts, s); err != nil {
+	if err := r.writeAll(ctx, reqs, parts); err != nil {
 		return nil, err
 	}
-	return s.result(env, b, verb, ret)
+	return r.result(ctx, r.sent, b.Parts)
+}
+
+// addScope makes a part of every partition that an earlier attempt of the statement may have written.
+func addScope(b *rowwrite.Batch, scope []uint32) {
+	for _, n := range scope {
+		b.Partition(n)
+	}
+	if scope == nil {
+		for n := range b.Table.Partitions {
+			b.Partition(n)
+		}
+	}
 }
 
 // writeAll writes parts of a statement, some at the same time. All are tried: those that fail decide whether the
 // statement can be tried again.
-func (w *Writer) writeAll(ctx context.Context, reqs []*storagev1.WriteRequest, parts []*part, s *Sent) error {
+func (r *running) writeAll(ctx context.Context, reqs []*storagev1.WriteRequest, parts []*rowwrite.Part) error {
 	one := func(i int) error {
-		resp, err := w.Storage.Write(ctx, reqs[i])
+		resp, err := r.writer.Storage.Write(ctx, reqs[i])
 		if n := len(reqs[i].GetWrites()); err == nil && len(resp.GetResults()) != n {
 			err = dberr.New(dberr.Internal, "the storage role answered %d writes with %d results", n, len(resp.GetResults()))
 		}
-		if err != nil {
-			return s.conflict.raced(err)
+		if err != nil && r.looks(r.env) {
+			return rowwrite.Raced(r.table, r.Plan.Write.Conflict, err)
 		}
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.done[parts[i].number] = writtenPart{parts[i], resp}
+		if err != nil {
+			return err
+		}
+		r.sent.mu.Lock()
+		defer r.sent.mu.Unlock()
+		r.sent.done = append(r.sent.done, writtenPart{parts[i], resp})
 		return nil
 	}
 	if len(reqs) == 1 {
@@ -149,12 +170,12 @@ func worst(errs []error) error {
 }
 
 // result adds up what was written, and what stays as it is. Its position is that of the one partition that was written; of several, each has its own.
-func (s *Sent) result(env *plan.Env, b *batch, verb string, ret *returning) (*Result, error) {
-	result := &Result{Verb: verb, Durability: durabilityOf(b.table)}
-	var told []*storagev1.TableWriteResult
-	for _, n := range slices.Sorted(maps.Keys(s.done)) {
-		sent := s.done[n]
-		told = append(told, sent.part.outcome(sent.resp.GetResults()))
+func (r *running) result(ctx context.Context, s *Sent, parts []*rowwrite.Part) (_ *Result, err error) {
+	result := &Result{Verb: verbs[r.operation], Durability: durabilityOf(r.table)}
+	outcomes := make([]outcome, 0, len(parts))
+	slices.SortFunc(s.done, func(a, b writtenPart) int { return cmp.Compare(a.part.Number, b.part.Number) })
+	for _, sent := range s.done {
+		outcomes = append(outcomes, outcome{sent.part, sent.part.Outcome(sent.resp.GetResults())})
 		result.Durability = sent.resp.GetDurability()
 		if affected(sent.resp) > 0 || len(s.done) == 1 {
 			result.Position = sent.resp.GetPosition()
@@ -163,18 +184,16 @@ func (s *Sent) result(env *plan.Env, b *batch, verb string, ret *returning) (*Re
 	if s.written() > 1 {
 		result.Position = 0
 	}
-	for _, p := range b.parts {
-		if _, done := s.done[p.number]; !done { // nothing of it had to be written
-			told = append(told, p.outcome(nil))
+	for _, p := range parts {
+		if !s.has(p.Number) { // nothing of it had to be written
+			outcomes = append(outcomes, outcome{p, p.Outcome(nil)})
 		}
 	}
-	for _, t := range told {
-		result.Rows += t.GetRowsAffected()
+	for _, o := range outcomes {
+		result.Rows += o.GetRowsAffected()
 	}
-	if ret == nil {
-		return result, nil
+	if r.returning != nil {
+		result.Returning, err = r.returned(ctx, s, outcomes)
 	}
-	var err error
-	result.Returning, err = ret.build(env, s, told, b.operation == storagev1.Operation_OPERATION_DELETE)
 	return result, err
 }

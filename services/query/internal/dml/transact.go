@@ -3,32 +3,29 @@ package dml
 import (
 	"context"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/partition"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
-	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
+	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/transaction"
 )
 
 // stage keeps a statement's rows for the transaction's end. Every statement has its writes in the request, also one
 // without rows: so a repeated request has the writes of the one before it.
-func (w *Writer) stage(env *plan.Env, b *batch, verb string, ret *returning) (*Result, error) {
-	p, err := b.only()
+func (r *running) stage(ctx context.Context, b *rowwrite.Batch, scope []uint32) (*Result, error) {
+	p, err := onlyPart(b, scope)
 	if err != nil {
 		return nil, err
 	}
 	if p == nil {
-		p = b.newPart(0, partition.Place{})
-	} else if err := env.Transaction.Enter(b.id, b.table, p.place); err != nil {
+		p = b.NewPart(0, partition.Place{})
+	} else if err := r.env.Transaction.Enter(b.Identity, r.table, p.Place); err != nil {
 		return nil, err
 	}
 	first, results := 0, []*storagev1.TableWriteResult{}
-	for i, write := range p.writes() {
-		n, seqs, err := env.Transaction.Stage(b.table, b.version, write)
+	for i, write := range p.Writes {
+		n, seqs, err := r.env.Transaction.Stage(r.table, b.CatalogVersion, write)
 		if err != nil {
 			return nil, err
 		}
@@ -37,11 +34,11 @@ func (w *Writer) stage(env *plan.Env, b *batch, verb string, ret *returning) (*R
 		}
 		results = append(results, &storagev1.TableWriteResult{RowsAffected: uint64(len(seqs)), Rows: write.GetRows(), Seqs: seqs})
 	}
-	complete := func(resp *storagev1.WriteResponse) (*Result, error) {
-		s := &Sent{done: map[uint32]writtenPart{p.number: {p, resp}}}
-		return s.result(env, b, verb, ret)
+	complete := func(ctx context.Context, resp *storagev1.WriteResponse) (*Result, error) {
+		s := &Sent{done: []writtenPart{{p, resp}}, early: r.sent.early, Output: Output{BytesLeft: r.sent.Output.BytesLeft, TooLarge: r.sent.Output.TooLarge}}
+		return r.result(ctx, s, nil)
 	}
-	result, err := complete(&storagev1.WriteResponse{Results: results, Durability: durabilityOf(b.table)})
+	result, err := complete(ctx, &storagev1.WriteResponse{Results: results, Durability: durabilityOf(r.table)})
 	if err != nil {
 		return nil, err
 	}
@@ -50,48 +47,27 @@ func (w *Writer) stage(env *plan.Env, b *batch, verb string, ret *returning) (*R
 		if first+len(results) > len(resp.GetResults()) {
 			return nil, dberr.New(dberr.Internal, "the storage role answered a transaction with %d results", len(resp.GetResults()))
 		}
-		return complete(&storagev1.WriteResponse{Results: resp.GetResults()[first : first+len(results)], Durability: resp.GetDurability(),
+		// The statement has ended, and the same computation has fitted into its time before.
+		return complete(context.WithoutCancel(ctx), &storagev1.WriteResponse{Results: resp.GetResults()[first : first+len(results)], Durability: resp.GetDurability(),
 			Position: resp.GetPosition()})
 	}
 	return result, nil
 }
 
-// only is the part of a batch that a transaction writes; nil when the statement found no row and does not say in
+// onlyPart is the part of a batch that a transaction writes; nil when the statement found no row and does not say in
 // which partition it looked.
-func (b *batch) only() (*part, error) {
-	if len(b.parts) == 0 && len(b.scope) == 1 {
-		return b.partition(b.scope[0]), nil
+func onlyPart(b *rowwrite.Batch, scope []uint32) (*rowwrite.Part, error) {
+	if len(b.Parts) == 0 && len(scope) == 1 {
+		return b.Partition(scope[0]), nil
 	}
-	switch len(b.parts) {
+	switch len(b.Parts) {
 	case 0:
 		return nil, nil
 	case 1:
-		return b.parts[0], nil
+		return b.Parts[0], nil
 	}
 	return nil, dberr.New(dberr.InvalidOperation, "a transaction writes one partition of %s, and the statement's rows belong to %d",
-		b.table.QualifiedName(), len(b.parts)).With(dberr.FieldApart, "yes")
-}
-
-// complete fills in the columns an INSERT leaves out, as the storage role does for other statements.
-func (w *Writer) complete(env *plan.Env, b *batch, row *rowcodec.Row) error {
-	for i := range b.table.Columns {
-		if row.Set[i] {
-			continue
-		}
-		c := &b.table.Columns[i]
-		if c.Hidden && c.Default.Kind == catalog.NoDefault {
-			row.Put(i, datum.Int(w.NextID()))
-			continue
-		}
-		v, err := w.generated(env, c)
-		if err == nil {
-			err = b.put(i, v, b.rows+1)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+		b.Table.QualifiedName(), len(b.Parts)).With(dberr.FieldApart, "yes")
 }
 
 // Commit writes what the transaction staged, once; nil when it touched nothing. A Conflict says that what it read

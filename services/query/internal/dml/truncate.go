@@ -18,7 +18,7 @@ func (w *Writer) Truncate(ctx context.Context, env *plan.Env, s *sqlfront.Trunca
 		return w.truncateWithin(ctx, env, s)
 	}
 	if len(s.Tables) == 1 {
-		result, err := w.Delete(ctx, env, emptying(s, s.Tables[0]), nil, sent)
+		result, err := w.Run(ctx, env, emptying(s, s.Tables[0]), nil, sent)
 		if err == nil {
 			result.Verb = truncated
 		}
@@ -49,7 +49,7 @@ func emptying(s *sqlfront.Truncate, table ast.Name) *sqlfront.Delete {
 func (w *Writer) truncateWithin(ctx context.Context, env *plan.Env, s *sqlfront.Truncate) (*Result, error) {
 	var parts []*Result
 	for _, table := range s.Tables {
-		r, err := w.Delete(ctx, env, emptying(s, table), nil, nil)
+		r, err := w.Run(ctx, env, emptying(s, table), nil, NewSent())
 		if err != nil {
 			return nil, err
 		}

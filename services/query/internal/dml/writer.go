@@ -1,11 +1,11 @@
 // Package dml turns INSERT, UPDATE, DELETE and batches of rows into writes of the storage role.
 //
-// One statement is one WriteRequest for one shard, hence one Raft entry: all or nothing. Only a statement that writes
-// several partitions of a partitioned table is one request for each, and all or nothing in each. UPDATE and
-// DELETE read rows with their _seq and name it in the write; if a row changed in between the storage
-// role answers Conflict and package attempt runs the statement again from what is there now.
+// A statement is bound once (prepared.go). An UPDATE, DELETE or upsert of one partition is one call to its leader
+// (leader.go). Other statements compute their rows here, with the same package rowwrite, and send one WriteRequest for
+// each partition, which is one Raft entry: all or nothing. Rows that were read are named with their _seq. If one has
+// changed in between, the storage role answers Conflict and package attempt runs the statement again.
 //
-// It is one package because all these statements bind values, collect rows and send them with the same unexported types.
+// It is one package because all these statements share their plans, the retries of their requests and RETURNING.
 package dml
 
 import (
@@ -16,17 +16,11 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/keyqueue"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
-	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/storageclient"
 )
-
-func predicateEnv(e *plan.Env) *predicate.Env {
-	return &predicate.Env{NowUS: e.NowUS, UserID: e.Identity.UserID, Role: e.Identity.Role}
-}
 
 // Writer executes INSERT, UPDATE and DELETE.
 type Writer struct {

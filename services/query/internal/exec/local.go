@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
@@ -67,12 +68,16 @@ func (r *Runner) startLocal(state *catalogview.State, env *plan.Env, p *prepared
 }
 
 func (x *localExecution) start(ctx context.Context, checkpoint func(steps int64) error) error {
+	return x.Start(x.functionEnv(ctx, checkpoint), x.env.Params)
+}
+
+func (x *localExecution) functionEnv(ctx context.Context, checkpoint func(steps int64) error) builtin.Env {
 	env := functionEnv(ctx, x.env)
 	env.Budget, env.Checkpoint = x.runner.Memory.Begin(env.Identity.UserID), checkpoint
 	if x.prepared.needsSession && x.runner.Session != nil {
 		env.Session = x.runner.Session(ctx, x.env)
 	}
-	return x.Start(env, x.env.Params)
+	return env
 }
 
 func (x *localExecution) end() {

@@ -1,8 +1,5 @@
 package explain
 
-// INSERT, UPDATE and DELETE have no plan of operators. Package dml describes their steps with the functions here, in
-// the same form.
-
 import (
 	"fmt"
 	"slices"
@@ -12,6 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/partition"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
+
+// INSERT, UPDATE and DELETE have no plan of operators. Package dml describes their steps with the functions here, in
+// the same form.
 
 // Step returns the lines of a step above those of its inputs. The hints of the inputs come last.
 func Step(title string, details []string, inputs ...[]string) []string {
@@ -64,12 +64,4 @@ func Scan(t *catalog.Table, filter *exprv1.Expr, details ...string) []string {
 		}
 	}
 	return append(Step("storage: scan "+TableName(t), details), hints...)
-}
-
-// Shortened cuts the text of an expression to a readable length.
-func Shortened(text string) string {
-	if len(text) <= exprBytesMax {
-		return text
-	}
-	return strings.ToValidUTF8(text[:exprBytesMax], "") + "…"
 }

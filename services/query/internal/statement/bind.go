@@ -22,7 +22,7 @@ func (p *parsed) bound(text string, params []datum.Datum) (*parsed, error) {
 	if !slices.ContainsFunc(p.statements, sqlfront.Bindable) {
 		return p, nil
 	}
-	out := &parsed{statements: slices.Clone(p.statements), arrays: p.arrays}
+	out := &parsed{statements: slices.Clone(p.statements)}
 	for i, s := range p.statements {
 		if !sqlfront.Bindable(s) {
 			continue

@@ -1,12 +1,10 @@
 package statement
 
 import (
-	"slices"
 	"sync/atomic"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/dml"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
@@ -24,45 +22,15 @@ const (
 // nobody changes it.
 type parsed struct {
 	statements []sqlfront.Statement
-	// insert is the prepared form of a text that is one INSERT.
-	insert atomic.Pointer[dml.PreparedInsert]
-	// change is the same for one UPDATE or DELETE.
-	change atomic.Pointer[dml.PreparedChange]
-	// arrays says that sqlfront.NeedsLists is true for a statement.
-	arrays bool
+	// plans are those of the statements that write.
+	plans dml.Plans
 	// size is the sum of sqlfront.Size.
 	size int
 }
 
-// is reports whether a text is one statement, s, whatever the values of its parameters.
+// is reports whether a text is one statement, s.
 func (p *parsed) is(s sqlfront.Statement) bool {
-	return len(p.statements) == 1 && p.statements[0] == s && !p.arrays
-}
-
-// changeSlot is where the prepared form of an UPDATE or DELETE is kept; nil unless the text is this one statement.
-func (p *parsed) changeSlot(s sqlfront.Statement) *atomic.Pointer[dml.PreparedChange] {
-	if len(p.statements) != 1 || executed(p.statements[0]) != s {
-		return nil
-	}
-	return &p.change
-}
-
-// withArrays is the request with the lists of values that its parameters hold.
-func (p *parsed) withArrays(params []datum.Datum, limits sqlfront.Limits) (*parsed, error) {
-	if !p.arrays {
-		return p, nil
-	}
-	out := &parsed{statements: make([]sqlfront.Statement, len(p.statements)), arrays: true}
-	for i, s := range p.statements {
-		if out.statements[i] = s; !sqlfront.NeedsLists(s) {
-			continue
-		}
-		var err error
-		if out.statements[i], err = sqlfront.WithArrays(s, params, limits); err != nil {
-			return nil, numbered(err, i, len(p.statements))
-		}
-	}
-	return out, nil
+	return len(p.statements) == 1 && p.statements[0] == s
 }
 
 // textCache remembers parsed texts.
@@ -101,7 +69,7 @@ func (c *textCache) parse(text string) (*parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &parsed{statements: statements, arrays: slices.ContainsFunc(statements, sqlfront.NeedsLists)}
+	p := &parsed{statements: statements}
 	if len(text) <= cachedTextBytesMax && !secret(statements) {
 		c.add(text, p)
 	}

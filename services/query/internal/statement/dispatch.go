@@ -1,9 +1,5 @@
 package statement
 
-// A parsed statement arrives whose rights were checked. This file decides whether it is repeated when something changes under it, and hands it on by
-// its kind: SELECT to package exec, INSERT, UPDATE, DELETE and TRUNCATE to package dml, and what is not about rows to the line that definition.go
-// has for it.
-
 import (
 	"context"
 
@@ -14,6 +10,10 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
+
+// A parsed statement arrives whose rights were checked. This file decides whether it is repeated when something changes under it, and hands it on by
+// its kind: SELECT to package exec, INSERT, UPDATE, DELETE and TRUNCATE to package dml, and what is not about rows to the line that definition.go
+// has for it.
 
 // execute runs a statement, again when something changed under it or when it found something missing that another node has made by now. A statement of a
 // transaction runs once, as the transaction is what is run again, unless the results of its statements have been sent (Transact).
@@ -77,12 +77,8 @@ func (e *Executor) dispatch(ctx context.Context, c *call, s sqlfront.Statement) 
 			c.transaction.Lock(s.Tree.Locks)
 		}
 		return e.selectRows(ctx, c, s)
-	case *sqlfront.Insert:
-		return e.insert(ctx, c, s)
-	case *sqlfront.Update:
-		return e.written(c)(e.Writer.Update(ctx, &env, s, c.parsed.changeSlot(s), c.sent))
-	case *sqlfront.Delete:
-		return e.written(c)(e.Writer.Delete(ctx, &env, s, c.parsed.changeSlot(s), c.sent))
+	case *sqlfront.Insert, *sqlfront.Update, *sqlfront.Delete:
+		return e.written(c)(e.Writer.Run(ctx, &env, s, &c.parsed.plans, c.sent))
 	case *sqlfront.WithChanges:
 		return e.withChanges(ctx, c, s)
 	case *sqlfront.Truncate:
@@ -159,15 +155,6 @@ func (e *Executor) use(c *call, s *sqlfront.UseNamespace) (*queryv1.StatementRes
 	}
 	c.namespace = s.Namespace
 	return &queryv1.StatementResult{Message: "Using namespace '" + s.Namespace + "'"}, nil
-}
-
-// insert uses the prepared form when the text is this one INSERT.
-func (e *Executor) insert(ctx context.Context, c *call, s *sqlfront.Insert) (*queryv1.StatementResult, error) {
-	env, slot := c.env(), &c.parsed.insert
-	if len(c.parsed.statements) != 1 {
-		slot = nil
-	}
-	return e.written(c)(e.Writer.Insert(ctx, &env, s, slot, c.sent))
 }
 
 // written turns what a write did into a result.

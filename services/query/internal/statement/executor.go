@@ -255,9 +255,6 @@ func (e *Executor) begin(id catalog.Identity, namespace, text string, params []*
 	if p, err = p.bound(text, bound); err != nil {
 		return nil, err
 	}
-	if p, err = p.withArrays(bound, e.Limits.Parse); err != nil {
-		return nil, err
-	}
 	if namespace == "" {
 		namespace = catalog.DefaultNamespace
 	}

@@ -112,7 +112,8 @@ func (e *Executor) describeWrite(ctx context.Context, t *queryv1.StatementTicket
 		return err
 	}
 	env := c.env()
-	out.Returning, err = e.Writer.Returned(&env, s)
+	described, err := e.Writer.Describe(ctx, &env, s)
+	out.Returning = described.Returning
 	return err
 }
 

@@ -27,7 +27,7 @@ func (c *call) env() plan.Env {
 
 // output is how the rows of RETURNING are wanted. A caller that sends any statement with a form expects them as Arrow.
 func (c *call) output() dml.Output {
-	out := dml.Output{Fits: c.fits}
+	out := dml.Output{BytesLeft: *c.bytesLeft, TooLarge: errResultBytes}
 	if c.form.GetFormat() == storagev1.RowFormat_ROW_FORMAT_POSTGRES && !c.anyStatement {
 		out.Postgres = c.form
 	}
@@ -99,12 +99,8 @@ func (e *Executor) planLines(ctx context.Context, c *call, s sqlfront.Statement)
 	switch s := s.(type) {
 	case *sqlfront.Select:
 		return e.Runner.Explain(ctx, env, s)
-	case *sqlfront.Insert:
-		return e.Writer.ExplainInsert(ctx, &env, s)
-	case *sqlfront.Update:
-		return e.Writer.ExplainUpdate(ctx, &env, s)
-	case *sqlfront.Delete:
-		return e.Writer.ExplainDelete(ctx, &env, s)
+	case *sqlfront.Insert, *sqlfront.Update, *sqlfront.Delete:
+		return e.Writer.Explain(ctx, &env, s)
 	}
 	return nil, dberr.New(dberr.Unsupported, "EXPLAIN of %s is not supported", s.Command())
 }

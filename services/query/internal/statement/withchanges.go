@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/dml"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
 )
@@ -41,7 +42,7 @@ func (e *Executor) withChanges(ctx context.Context, c *call, s *sqlfront.WithCha
 func (e *Executor) runParts(ctx context.Context, c *call, s *sqlfront.WithChanges) (*queryv1.StatementResult, error) {
 	var returned []*ast.Node
 	for i := range s.Parts {
-		part, err := e.part(c, s, i, returned)
+		part, err := s.Part(i, returned)
 		if err != nil {
 			return nil, err
 		}
@@ -54,7 +55,8 @@ func (e *Executor) runParts(ctx context.Context, c *call, s *sqlfront.WithChange
 			return e.dispatch(ctx, &run, part)
 		}
 		left := e.Limits.ResultBytesMax
-		run.bytesLeft = &left
+		run.bytesLeft, run.form, run.sent = &left, nil, dml.NewSent()
+		run.sent.Output = run.output()
 		result, err := e.dispatch(ctx, &run, part)
 		if err != nil {
 			return nil, err
@@ -99,28 +101,20 @@ func changedTable(state *catalogview.State, c *call, s sqlfront.Statement) (*cat
 	return state.Table(qualify(*c, name), name.Name)
 }
 
-// part is a query of WITH, or the statement behind them, over what the queries before it have returned.
-func (e *Executor) part(c *call, s *sqlfront.WithChanges, i int, returned []*ast.Node) (sqlfront.Statement, error) {
-	part, err := s.Part(i, returned)
-	if err == nil && sqlfront.NeedsLists(part) {
-		part, err = sqlfront.WithArrays(part, c.params, e.Limits.Parse)
-	}
-	return part, err
-}
-
 // returnedBehind is the schema of the rows that a statement behind queries of WITH gives; nil when it gives none. Nothing runs.
 func (e *Executor) returnedBehind(ctx context.Context, c *call, s *sqlfront.WithChanges) (*arrow.Schema, error) {
 	env := c.env()
 	var returned []*ast.Node
 	for i := range s.Parts {
-		part, err := e.part(c, s, i, returned)
+		part, err := s.Part(i, returned)
 		if err != nil {
 			return nil, err
 		}
 		if query, ok := part.(*sqlfront.Select); ok { // which is the last one
 			return e.Runner.Describe(ctx, env, query)
 		}
-		schema, err := e.Writer.Returned(&env, part)
+		described, err := e.Writer.Describe(ctx, &env, part)
+		schema := described.Returning
 		if err != nil || i == len(s.Parts)-1 {
 			return schema, err
 		}
@@ -161,7 +155,7 @@ func queryOf(ipc []byte, bytesMax int) (*ast.Node, error) {
 
 // handedOn are the columns of RETURNING that the parts behind it see, and where they stand.
 func handedOn(schema *arrow.Schema) (columns []catalog.Column, at []int) {
-	for i, c := range rowbatch.ColumnsOf(schema) {
+	for i, c := range rowbatch.InputColumns(schema) {
 		if _, system := catalog.SystemColumn(c.Name); !system {
 			if rowbatch.IsZoned(schema.Field(i)) {
 				c.Type = catalog.Type{Kind: catalog.DateTime}

@@ -105,14 +105,17 @@ func (c *Client) Read(ctx context.Context, req *storagev1.ReadRequest) (*storage
 	return resp, err
 }
 
-// GetRow reads one row by its primary key at the shard's leader.
-func (c *Client) GetRow(ctx context.Context, req *storagev1.GetRowRequest) (*storagev1.GetRowResponse, error) {
-	began := time.Now()
-	resp, err := storagev1.NewStorageServiceClient(c.shards.Shard(req.GetShard())).GetRow(ctx, req)
-	if err == nil {
-		measure(ctx, req, began).add(int64(min(len(resp.GetRow()), 1)), began)
+// ChangeRows has the leader of a shard run an UPDATE, DELETE or upsert; see Write. A statement that turns out to be
+// large is sent again as long work.
+func (c *Client) ChangeRows(ctx context.Context, req *storagev1.ChangeRowsRequest) (*storagev1.ChangeRowsResponse, error) {
+	leader := storagev1.NewStorageServiceClient(c.shards.Shard(req.GetWrite().GetShard()))
+	resp, err := leader.ChangeRows(ctx, req)
+	if !resp.GetLarge() {
+		return resp, err
 	}
-	return resp, err
+	req = proto.CloneOf(req)
+	req.Long, req.Write.Fence = true, true // the router may have sent the short form twice
+	return leader.ChangeRows(ctx, req)
 }
 
 // Scan opens a scan. Opening is tried again while the storage role is unavailable; once the scan has

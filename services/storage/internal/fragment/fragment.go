@@ -3,6 +3,7 @@
 // A request arrives with a plan, its parameters and the partitions of its tables. This file finds the compiled plan
 // (cache.go), authorizes each table as a scan does, and opens one snapshot (package cursor). short.go runs the plan at
 // once and gives up when it turns out to be large. stream.go runs it behind short statements and sends Arrow batches.
+// change.go runs the plan of a write at the leader of its shard.
 package fragment
 
 import (
@@ -31,6 +32,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/shard"
 )
 
 // Config has the parts and the limits of a Server.
@@ -92,10 +94,16 @@ type execution struct {
 	view   *cursor.View
 	params []datum.Datum
 	short  shortLimit
+	shards leaderShards
 }
 
 // run calls use with an execution whose view is open. use starts the execution.
-func (s *Server) run(ctx context.Context, req *storagev1.PlanRequest, options cursor.Options, use func(*execution, builtin.Env) error) (err error) {
+func (s *Server) run(ctx context.Context, req *storagev1.PlanRequest, options cursor.Options, use func(*execution, builtin.Env) error) error {
+	return s.runAt(ctx, nil, req, options, use)
+}
+
+// runAt is run for the plan of a write, if leader is not nil.
+func (s *Server) runAt(ctx context.Context, leader *shard.Shard, req *storagev1.PlanRequest, options cursor.Options, use func(*execution, builtin.Env) error) (err error) {
 	var x *execution
 	defer func() {
 		p := recover()
@@ -116,6 +124,9 @@ func (s *Server) run(ctx context.Context, req *storagev1.PlanRequest, options cu
 	}
 	if x, err = s.execution(req); err != nil {
 		return err
+	}
+	if x.shards.leader = leader; (x.plan.Write != nil) != (leader != nil) {
+		return dberr.New(dberr.InvalidArgument, "the plan of a write needs ChangeRows, and that of a query RunPlan or a stream")
 	}
 	if err := s.bind(x, req); err != nil {
 		return err
@@ -141,6 +152,7 @@ func (x *execution) close() (err error) {
 			err = errors.Join(err, closeErr)
 		}
 		clear(x.params)
+		x.shards.leader = nil
 	}()
 	return x.rows.Close()
 }
@@ -157,7 +169,8 @@ func (s *Server) execution(req *storagev1.PlanRequest) (_ *execution, err error)
 			return nil, err
 		}
 	}
-	x = &execution{compiled: p, view: cursor.NewView(s.cfg.Shards, s.cfg.Cold, s.cfg.Rows, len(p.plan.Tables))}
+	x = &execution{compiled: p, shards: leaderShards{Shards: s.cfg.Shards}}
+	x.view = cursor.NewView(&x.shards, s.cfg.Cold, s.cfg.Rows, len(p.plan.Tables))
 	x.short.checkpoint = x.short.check
 	if x.rows, err = rowexec.New(p.plan, x.view); err != nil {
 		return nil, err
@@ -176,11 +189,13 @@ func decode(req *storagev1.PlanRequest) (*compiled, error) {
 	if err != nil {
 		return nil, err
 	}
-	if plan.Root == nil || len(plan.Tables) == 0 {
+	if plan.Root == nil || len(plan.Tables) == 0 && plan.Write == nil {
 		return nil, dberr.New(dberr.InvalidArgument, "a plan for a storage node must read at least one table")
 	}
 	p := &compiled{id: string(req.GetPlanId()), plan: plan, unitBytes: expansion*int64(len(req.GetPlan())) + executionBytes}
-	p.layout, err = layoutOf(plan, nil)
+	if plan.Write == nil {
+		p.layout, err = layoutOf(plan, nil)
+	}
 	return p, err
 }
 

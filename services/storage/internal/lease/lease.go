@@ -102,6 +102,19 @@ func (l *Leases) Lead(s *shard.Shard) {
 
 // BeginWrite begins a write that is a sign of life, or the end, of a row's writer.
 func (l *Leases) BeginWrite(ctx context.Context, s *shard.Shard, req *storagev1.WriteRequest) (*shard.Pending, error) {
+	begun, err := l.Prepare(ctx, s, req)
+	if err != nil {
+		return nil, err
+	}
+	p, err := s.BeginWrite(ctx, req)
+	if err == nil {
+		begun(p)
+	}
+	return p, err
+}
+
+// Prepare renews the lease of a write that is about to begin. Call begun if it does.
+func (l *Leases) Prepare(ctx context.Context, s *shard.Shard, req *storagev1.WriteRequest) (begun func(*shard.Pending), err error) {
 	asked, err := l.of(s, req)
 	if err != nil {
 		return nil, err
@@ -114,15 +127,16 @@ func (l *Leases) BeginWrite(ctx context.Context, s *shard.Shard, req *storagev1.
 	if err := l.fence(asked, req.GetLease().GetWriter()); err != nil {
 		return nil, err
 	}
-	p, err := s.BeginWrite(ctx, req)
-	if err == nil && asked.MS == 0 {
+	return func(p *shard.Pending) {
+		if asked.MS > 0 {
+			return
+		}
 		l.work.Go(func() { // the answer does not wait for it: a lease that stays finds that the answer is over
 			if _, err := p.Wait(l.life); err == nil {
 				_ = l.release(l.life, s, asked)
 			}
 		})
-	}
-	return p, err
+	}, nil
 }
 
 // fence refuses a writer that a newer one has replaced, and otherwise records it as the holder of the lease.

@@ -10,8 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
-	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
-	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/manifest"
@@ -135,47 +133,6 @@ func (r *Rows) Find(t *catalog.Table, user string, key []byte) (*Row, error) {
 		return nil, err
 	}
 	return &Row{Live: cur.live, Seq: cur.seq, Row: cur.row}, nil
-}
-
-// GetRow is a linearizable read of one row by its primary key. It reserves nothing: a write that depends on the row
-// names the version that it read.
-func (s *Shard) GetRow(ctx context.Context, req *storagev1.GetRowRequest) (*storagev1.GetRowResponse, error) {
-	if err := s.WaitCatalog(ctx, req.GetCatalogVersion()); err != nil {
-		return nil, err
-	}
-	p := planner{shard: s.id, shards: s.shards, tables: s.Catalog, open: s.CheckOpen, plan: plan{user: req.GetUserId()}}
-	t, err := p.table(&storagev1.WriteRequest{Identity: req.GetIdentity(), UserId: req.GetUserId()},
-		&storagev1.TableWrite{TableId: req.GetTableId(), SchemaVersion: req.GetSchemaVersion()})
-	if err != nil {
-		return nil, err
-	}
-	if t.Kind == catalog.StreamTable {
-		return nil, dberr.New(dberr.InvalidOperation, "%s is a STREAM table: its rows are read by a scan", t.QualifiedName())
-	}
-	named := rowcodec.NewRow(t)
-	if _, err := rowcodec.DecodeShared(req.GetKey(), t, &named); err != nil {
-		return nil, err
-	}
-	key, err := p.rowKey(t, &named, 1)
-	if dberr.Is(err, dberr.LimitExceeded) { // no row has a key that is too long
-		return &storagev1.GetRowResponse{}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := s.ReadBarrier(ctx); err != nil {
-		return nil, err
-	}
-	// The key is not reserved, so the store itself could show a part of a large write.
-	d := decider{shard: s.id, db: s.Reader(), user: req.GetUserId(), cold: s.coldRows(ctx)}
-	cur, err := d.current(&item{table: t, key: key})
-	if err != nil {
-		return nil, err
-	}
-	if !cur.live {
-		return &storagev1.GetRowResponse{}, nil
-	}
-	return &storagev1.GetRowResponse{Row: cur.row, Seq: cur.seq}, nil
 }
 
 func (s *Shard) coldRows(ctx context.Context) *coldRows {

@@ -12,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/rowcheck"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	"github.com/kalamdb/kalamdb-go/internal/shardmap"
+	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/entry"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
@@ -351,6 +352,9 @@ func (s *Shard) Complete(t *catalog.Table, user string, row *rowcodec.Row, n int
 	}
 	return checks.Row(&predicate.Env{NowUS: f.Now.UnixMicro(), UserID: user}, row.Values)
 }
+
+// Filler sets the defaults of the rows that an account writes now.
+func (s *Shard) Filler(id *catalogv1.Identity) rowfill.Filler { return s.filler(id.GetUserId()) }
 
 func (s *Shard) filler(user string) rowfill.Filler {
 	return rowfill.Filler{Now: s.Now(), User: user, IDs: s.IDs, Rand: s.Rand}

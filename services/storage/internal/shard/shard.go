@@ -3,6 +3,8 @@
 //
 // The leader decides a write before the log (keys, constraints, defaults, _seq) while it holds the
 // touched keys reserved; applying an entry afterwards reads nothing. See DESIGN.md beside it.
+//
+// It is one package because deciding, logging and applying share the reserved keys, the slots and the pending writes.
 package shard
 
 import (

@@ -1,8 +1,5 @@
 package shard
 
-// A statement's rows for one partition arrive at the leader of the shard. This file checks the request (plan.go), reserves the keys that it touches, has
-// decide.go turn it into the rows to store, and puts these into the log as one entry. It answers once the entry is applied here.
-
 import (
 	"cmp"
 	"context"
@@ -20,6 +17,9 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/entry"
 )
+
+// A statement's rows for one partition arrive at the leader of the shard. This file checks the request (plan.go), reserves the keys that it touches, has
+// decide.go turn it into the rows to store, and puts these into the log as one entry. It answers once the entry is applied here.
 
 // packedMin is how many rows a write has whose changes are packed in the change log. With fewer there is little to gain.
 const packedMin = 16
@@ -73,6 +73,14 @@ func (s *Shard) BeginWrite(ctx context.Context, req *storagev1.WriteRequest) (*P
 
 // beginUnlessChanged begins a write unless a table that it depends on has changed since it was read.
 func (s *Shard) beginUnlessChanged(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead) (*Pending, error) {
+	return s.begin(ctx, req, func(term uint64, at *attempt) (*Pending, error) { return s.settle(ctx, req, reads, term, at, true) })
+}
+
+// decision decides a request in a term and puts it into the log. at is nil if the request has no id.
+type decision func(term uint64, at *attempt) (*Pending, error)
+
+// begin calls decide, unless the request is refused or was decided before.
+func (s *Shard) begin(ctx context.Context, req *storagev1.WriteRequest, decide decision) (*Pending, error) {
 	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
@@ -83,15 +91,15 @@ func (s *Shard) beginUnlessChanged(ctx context.Context, req *storagev1.WriteRequ
 	term := s.term.Load()
 	switch len(req.GetRequestId()) {
 	case 0:
-		return s.decideAndLog(ctx, req, reads, term, nil)
+		return decide(term, nil)
 	case requestid.Size:
-		return s.decideOnce(ctx, req, reads, term)
+		return s.decideOnce(ctx, req, term, decide)
 	}
 	return nil, dberr.New(dberr.InvalidArgument, "a request id of %d bytes, it must have %d", len(req.GetRequestId()), requestid.Size)
 }
 
 // decideOnce decides a request that has an id, unless another attempt of it was decided before: then the answer is the same.
-func (s *Shard) decideOnce(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead, term uint64) (*Pending, error) {
+func (s *Shard) decideOnce(ctx context.Context, req *storagev1.WriteRequest, term uint64, decide decision) (*Pending, error) {
 	own, joined, known, err := s.requests.enter(ctx, requestid.ID(req.GetRequestId()))
 	if err != nil {
 		return nil, err
@@ -101,7 +109,7 @@ func (s *Shard) decideOnce(ctx context.Context, req *storagev1.WriteRequest, rea
 	}
 	done, err := s.find(own.id, known)
 	if err == nil && done == nil {
-		p, err := s.decideAndLog(ctx, req, reads, term, own)
+		p, err := decide(term, own)
 		if err != nil {
 			s.requests.leave(own)
 			return nil, err
@@ -116,15 +124,10 @@ func (s *Shard) decideOnce(ctx context.Context, req *storagev1.WriteRequest, rea
 	return s.replay(req, done)
 }
 
-// decideAndLog is the way of every write on the leader: plan it, reserve its keys, decide it on the applied state, and put it into the log.
-func (s *Shard) decideAndLog(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead, term uint64, at *attempt) (*Pending, error) {
-	return s.settle(ctx, req, reads, term, at, true)
-}
-
-// settle is decideAndLog, or only finds out whether that would be refused.
+// settle is the way of a write on the leader: plan it, reserve its keys, decide it on the applied state, and put it into the log. Without logs it
+// only finds out whether the write would be refused.
 func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead, term uint64, at *attempt, logs bool) (*Pending, error) {
-	p := planner{shard: s.id, shards: s.shards, tables: s.Catalog, open: s.CheckOpen, long: s.Long,
-		fill: s.filler(req.GetIdentity().GetUserId())}
+	p := s.newPlanner(req)
 	defer func() { spareItems.Give(p.plan.items) }()
 	if err := p.run(req); err != nil {
 		return nil, err
@@ -139,9 +142,21 @@ func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads [
 		return nil, err
 	}
 	d, err := s.decide(ctx, pend, &p, len(req.GetWrites()))
-	pend.affected, pend.stored = d.affected, d.stored
-	if err != nil || !logs || len(d.out) == 0 && len(req.GetAcks()) == 0 && (at == nil || !req.GetFence()) { // refused, or everything was skipped
+	if err != nil || !logs {
 		return s.unlogged(ctx, pend, term, err, reads)
+	}
+	return s.logDecided(ctx, req, reads, term, pend, &p, d)
+}
+
+func (s *Shard) newPlanner(req *storagev1.WriteRequest) planner {
+	return planner{shard: s.id, shards: s.shards, tables: s.Catalog, open: s.CheckOpen, long: s.Long, fill: s.Filler(req.GetIdentity())}
+}
+
+// logDecided puts the rows that were decided into the log.
+func (s *Shard) logDecided(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead, term uint64, pend *Pending, p *planner, d *decider) (*Pending, error) {
+	at := pend.attempt
+	if len(d.out) == 0 && len(req.GetAcks()) == 0 && (at == nil || !req.GetFence()) { // everything was skipped
+		return s.unlogged(ctx, pend, term, nil, reads)
 	}
 	pend.wrote, pend.user = p.plan.tables(), p.plan.user
 	pend.write = entry.Write{User: p.plan.user, Rows: d.out, Messages: d.messages, Packed: len(d.out) >= packedMin && s.Catalog.LogFormat() >= entry.PackedVersion}
@@ -157,7 +172,7 @@ func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads [
 		e := s.logged(pend, d)
 		encoded = entry.Append(make([]byte, 0, entry.SizeHint(e)), entry.Header{Term: term}, e)
 	})
-	err = s.logWrite(ctx, pend, term, encoded, reads)
+	err := s.logWrite(ctx, pend, term, encoded, reads)
 	pend.write = entry.Write{} // it is encoded
 	entry.SpareRows.Give(d.out)
 	if err != nil {
@@ -201,7 +216,7 @@ func (s *Shard) decide(ctx context.Context, pend *Pending, p *planner, writes in
 	}()
 	d = &decider{shard: s.id, db: s.DB, highest: s.highest, cold: s.coldRows(ctx), env: p.env}
 	err = d.run(&p.plan, writes)
-	over = true
+	pend.affected, pend.stored, over = d.affected, d.stored, true
 	return d, err
 }
 
@@ -249,22 +264,32 @@ func (p *Pending) counts() []uint32 {
 
 // reserve waits for the keys of a plan, then for a slot and memory: see inFlightSlots for why in this order.
 func (s *Shard) reserve(ctx context.Context, p *plan) (*Pending, error) {
-	keys, size := p.keys(), min(int64(p.bytes), inFlightBytesMax)
+	keys := p.keys()
 	waited, err := s.keys.Acquire(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	slot, err := s.slots.take(ctx, waited)
+	pend, err := s.admit(ctx, p, waited)
 	if err != nil {
 		s.keys.Release(keys)
+		return nil, err
+	}
+	pend.keys = keys
+	return pend, nil
+}
+
+// admit waits for the slot and the memory of a plan whose keys are held. waited says that it has waited for one of them.
+func (s *Shard) admit(ctx context.Context, p *plan, waited bool) (*Pending, error) {
+	size := min(int64(p.bytes), inFlightBytesMax)
+	slot, err := s.slots.take(ctx, waited)
+	if err != nil {
 		return nil, busy(err)
 	}
 	if err := s.bytes.Acquire(ctx, size); err != nil {
 		slot.Release(1)
-		s.keys.Release(keys)
 		return nil, busy(err)
 	}
-	return &Pending{shard: s, done: make(chan struct{}), keys: keys, slot: slot, bytes: size}, nil
+	return &Pending{shard: s, done: make(chan struct{}), slot: slot, bytes: size}, nil
 }
 
 func busy(err error) error {
