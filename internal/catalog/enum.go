@@ -26,6 +26,9 @@ const (
 	LabelsMax = 1000
 )
 
+// NoSuchLabel begins the error for a text that is no label of an enum.
+const NoSuchLabel = "invalid input value for enum"
+
 // EnumType is one version of the definition of an enum. Equal definitions are equal by ==. The zero value is no enum.
 type EnumType struct{ def *enumDefinition }
 
@@ -163,7 +166,10 @@ func (e EnumType) OID() uint32 { return firstEnumOID + 2*e.ID() }
 
 // EnumOfOID returns the id of the enum that an OID stands for, or whose array type it is.
 func EnumOfOID(oid uint32) (id uint32, array, ok bool) {
-	return (oid - firstEnumOID) / 2, oid%2 == 1, oid >= firstEnumOID && oid <= lastEnumOID
+	if oid < firstEnumOID || oid > lastEnumOID {
+		return 0, false, false
+	}
+	return (oid - firstEnumOID) / 2, oid%2 == 1, true
 }
 
 // CheckEnumLabel refuses a text that cannot be a label.

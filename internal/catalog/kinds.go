@@ -132,3 +132,16 @@ func findKind(matches func(*KindInfo) bool) (TypeKind, bool) {
 	}
 	return 0, false
 }
+
+// DerivedKinds are the kinds that borrow the encodings of another.
+func DerivedKinds() (list []*KindInfo) {
+	for i := range kinds {
+		if kinds[i].Kind.Derived() {
+			list = append(list, &kinds[i])
+		}
+	}
+	return list
+}
+
+// IsTypeName reports whether column definitions accept a name for a built-in type.
+func IsTypeName(name string) bool { return spellings[foldedType(name)] != 0 }

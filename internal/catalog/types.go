@@ -45,6 +45,15 @@ func (t Type) Portable() Type {
 	return t.WithElement(Text)
 }
 
+// Reads reports whether batches of an earlier type are batches of t: the types are equal, except that an enum may have
+// more values or another name.
+func (t Type) Reads(earlier Type) bool {
+	if t.Enum.ID() == earlier.Enum.ID() && t.Enum.Extends(earlier.Enum) {
+		earlier.Enum = t.Enum
+	}
+	return t == earlier
+}
+
 // Ordered reports whether stored values sort as SQL sorts them, which keys and indexes need.
 func (t Type) Ordered() bool { return !t.Element().Kind.Info().Unordered }
 

@@ -2,7 +2,9 @@ package datum
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
+	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -49,7 +51,24 @@ func errDimensions() error {
 
 func parseArray(t catalog.Type, text string) (Datum, error) {
 	element := t.Element()
-	return ParseArray(text, &ElementSyntax{Type: element, Parse: func(text string) (Datum, error) { return ParseText(element, text) }})
+	syntax := ElementSyntax{Type: element, Parse: func(text string) (Datum, error) { return ParseText(element, text) }}
+	if element.Kind == catalog.Bytes && strings.HasPrefix(strings.TrimSpace(text), "[") {
+		syntax.Parse = parseJSONBytes
+	}
+	return ParseArray(text, &syntax)
+}
+
+// parseJSONBytes reads a string in a JSON array as BYTES: hexadecimal after \x, and otherwise base64, as responses have it.
+func parseJSONBytes(text string) (Datum, error) {
+	t := catalog.Type{Kind: catalog.Bytes}
+	if strings.HasPrefix(text, `\x`) {
+		return parseBytes(t, text)
+	}
+	b, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return Null, badText(t, text)
+	}
+	return Bytes(b), nil
 }
 
 // fromJSON reads an element of a JSON array. It accepts the forms in which results show dates, times and bytes.

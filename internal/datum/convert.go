@@ -3,6 +3,7 @@ package datum
 import (
 	"encoding/json"
 	"math"
+	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
@@ -16,7 +17,7 @@ func toFloat(d Datum, t catalog.Type) (Datum, error) {
 }
 
 func toText(d Datum, t catalog.Type) (Datum, error) {
-	if d.kind == KindEnum { // only its own type knows the label
+	if d.kind == KindEnum || d.kind == KindList && slices.ContainsFunc(d.AsList(), isEnum) { // only their type knows the labels
 		return Null, noConversion(d, t)
 	}
 	return Text(FormatText(d, naturalType(d))), nil

@@ -11,7 +11,7 @@ func Enum(rank string) Datum { return Datum{kind: KindEnum, s: rank} }
 func parseEnum(t catalog.Type, label string) (Datum, error) {
 	rank, ok := t.Enum.Rank(label)
 	if !ok {
-		return Null, dberr.New(dberr.InvalidArgument, "invalid input value for enum %s: %s", t.Enum.Name(), quoteShort(label)).
+		return Null, dberr.New(dberr.InvalidArgument, "%s %s: %s", catalog.NoSuchLabel, t.Enum.Name(), quoteShort(label)).
 			With(dberr.FieldState, "22P02")
 	}
 	return Enum(rank), nil
@@ -35,3 +35,5 @@ func Label(d Datum, t catalog.Type) (string, error) {
 	}
 	return label, nil
 }
+
+func isEnum(d Datum) bool { return d.kind == KindEnum }

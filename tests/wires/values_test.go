@@ -49,6 +49,19 @@ var edges = []struct {
 	{"ti TIME", []string{"00:00:00", "23:59:59.999999", "12:00:00.1"}},
 	{"u UUID", []string{"00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff", "0190b5c0-7e7a-7cc3-98c4-dc0c0c07398f"}},
 	{"e EMBEDDING(3)", []string{"[0.1,-2,3.4e38]", "[0,0,0]", "[1,2,255]", "[1e-45,300,-0]"}},
+	{"m app.mood", []string{"sad", "", `"it's" [1]`}},
+	{"ms app.mood[]", []string{"{sad,NULL,sad}", "{}", `{""}`}},
+	{"bools BOOLEAN[]", []string{"{t,f,NULL}"}},
+	{"ns BIGINT[]", []string{"{}", "{NULL}", "{9007199254740993,-9223372036854775808}"}},
+	{"fs FLOAT[]", []string{"{0.1,NaN,-Infinity}"}},
+	{"moneys DECIMAL(20,2)[]", []string{"{123456789012345678.90,0.10}"}},
+	{"texts TEXT[]", []string{`{"",NULL,"NULL","a,b","\"\\","{}","[1]",dGVzdA==}`}},
+	{"blobs BYTES[]", []string{`{"\\x","\\x5c78ff",NULL,"\\x74657374"}`}},
+	{"js JSONB[]", []string{`{"null",NULL,"\"text\"","[1, 2]","{\"a\": 1}"}`}},
+	{"tzs TIMESTAMPTZ[]", []string{`{"1969-12-31 23:59:59.999999+00","2026-12-22 01:02:03.5+05:30"}`}},
+	{"das DATE[]", []string{"{1969-12-31,9999-12-31}"}},
+	{"tis TIME[]", []string{"{23:59:59.999999,00:00}"}},
+	{"us UUID[]", []string{"{0190b5c0-7e7a-7cc3-98c4-dc0c0c07398f,NULL}"}},
 }
 
 // doors are the ways in which a client reads rows and writes them back. Each copies app.src to the table named.
@@ -196,7 +209,7 @@ func TestValuesComeBackAsTheyWent(t *testing.T) {
 	for _, e := range edges {
 		columns = append(columns, e.column)
 	}
-	at := startWith(t, "CREATE USER TABLE app.src ("+strings.Join(columns, ", ")+")")
+	at := startWith(t, `CREATE TYPE app.mood AS ENUM ('sad', '', '"it''s" [1]'); `+"CREATE USER TABLE app.src ("+strings.Join(columns, ", ")+")")
 	random := rand.New(rand.NewPCG(seed, 0))
 	for id := range rowCount {
 		row := []string{fmt.Sprint(id)}

@@ -2,9 +2,11 @@ package catalogview
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 )
@@ -19,7 +21,7 @@ const (
 	asksWindow = time.Second
 )
 
-// CatchUp runs f, which looks something up in the view. When f finds that a table, a column or a namespace does not exist,
+// CatchUp runs f, which looks something up in the view. When f finds that a table, a column, a type, a label or a namespace does not exist,
 // or that a table was altered meanwhile, and
 // the leader of the catalog is ahead of what f began with, f runs once more as soon as the view has caught up: what one
 // node has acknowledged is then there on every other one. f must be able to run twice. While nothing is missing this
@@ -39,13 +41,17 @@ func (v *View) CatchUp(ctx context.Context, f func() error) error {
 	return f()
 }
 
+// undefinedObject is the SQLSTATE of a type that does not exist.
+const undefinedObject = "42704"
+
 // missing reports whether an error may come from a view that lags.
 func missing(err error) bool {
 	if err == nil {
 		return false
 	}
 	code := dberr.CodeOf(err)
-	return code == dberr.TableNotFound || code == dberr.NamespaceNotFound || code == dberr.ColumnNotFound || code == dberr.SchemaChanged
+	return code == dberr.TableNotFound || code == dberr.NamespaceNotFound || code == dberr.ColumnNotFound || code == dberr.SchemaChanged ||
+		dberr.StateOf(err) == undefinedObject || strings.Contains(err.Error(), catalog.NoSuchLabel)
 }
 
 // caughtUp reports whether there is a newer version than began, and the view has it. When it cannot tell, what was

@@ -101,11 +101,12 @@ func (v *View) Define(ctx context.Context, timeUS int64, keepIDs bool) (*catalog
 		Command: &catalogv1.Command_Define{Define: v.draft.define(v.draft.commands, keepIDs)}})
 }
 
-// define is the command for definitions. It is refused when the new tables would get other ids than a source of a topic names, or keepIDs wants.
+// define is the command for definitions. It is refused when the new tables would get other ids than a topic or a view names, or keepIDs wants.
 func (d *draft) define(commands []*catalogv1.Command, keepIDs bool) *catalogv1.Define {
 	for _, c := range commands {
 		alter := c.GetAlterTopic()
-		keepIDs = keepIDs || d.made[alter.GetAddSource().GetTableId()] || d.made[alter.GetDropSource().GetTableId()]
+		keepIDs = keepIDs || d.made[alter.GetAddSource().GetTableId()] || d.made[alter.GetDropSource().GetTableId()] ||
+			len(c.GetCreateView().GetView().GetTypes()) > 0
 	}
 	out := &catalogv1.Define{Commands: commands}
 	if keepIDs {

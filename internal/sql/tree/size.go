@@ -1,6 +1,8 @@
 package tree
 
-import "github.com/kalamdb/kalamdb-go/internal/sql/types"
+import (
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
+)
 
 // Expressions and types are shared in memory, but every use is walked, encoded and compiled on its own. Sizes count
 // the uses, in parts.
@@ -20,6 +22,9 @@ func (e *Expr) Size() (size int) {
 func fieldCount(t types.Type) int {
 	if t.Elem != nil {
 		return fieldCount(*t.Elem)
+	}
+	if t.IsEnum() { // every use carries the definition
+		return len(t.Enum.Encoded()) / partBytes
 	}
 	n := len(t.Fields)
 	for i := range t.Fields {

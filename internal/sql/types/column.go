@@ -67,6 +67,8 @@ func (t Type) ResultColumn(name string) catalog.Column {
 		c = t.Elem.ResultColumn(name)
 		if t.Elem.Is(JSONB) {
 			c.Type = catalog.JSONB
+		} else if t.Elem.Is(Text) {
+			c.Modifier.Length = t.Elem.Length
 		}
 		c.Type, c.PostgresOID = catalog.ArrayOf(c.Type), 0
 	case t.Long:
@@ -85,11 +87,8 @@ func (t Type) ResultColumn(name string) catalog.Column {
 	return c
 }
 
-// Converted reports whether ResultValue changes values of type t.
+// Converted reports whether ResultValue may change values of type t.
 func (t Type) Converted() bool {
-	if t.isNative() {
-		return t.Elem.Converted()
-	}
 	def := t.Definition()
 	return def.Kind != datum.KindOf(t.valueType()) || def.Kind == datum.KindDecimal || t.Padded
 }
@@ -98,6 +97,8 @@ func (t Type) Converted() bool {
 func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
 	switch {
 	case d.IsNull():
+		return d, nil
+	case t.isNative() && !t.Elem.Converted():
 		return d, nil
 	case t.isNative():
 		return datum.MapList(d, t.Elem.ResultValue)
@@ -113,4 +114,13 @@ func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
 		return datum.Text(string(t.Format(nil, d))), nil
 	}
 	return d, nil
+}
+
+// StoredInOrder reports whether keys order the values of t as SQL does, so that storage can compare and sort them. The
+// numerics in an array would first need the scale of their column.
+func (t Type) StoredInOrder() bool {
+	if t.IsArray() {
+		return !t.Elem.IsArray() && !t.Elem.Is(Numeric) && t.Elem.StoredInOrder()
+	}
+	return t.valueType().Ordered()
 }

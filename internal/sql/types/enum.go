@@ -17,13 +17,3 @@ func EnumOf(e catalog.EnumType) Type { return Type{ID: enumID, Enum: e} }
 
 // IsEnum reports whether t is an enum.
 func (t Type) IsEnum() bool { return t.ID == enumID }
-
-// Enums calls visit for the definition of each enum that t is or contains.
-func (t Type) Enums(visit func(catalog.EnumType)) {
-	if t = t.Base(); t.IsEnum() {
-		visit(t.Enum)
-	}
-	for _, f := range t.Fields {
-		f.Type.Enums(visit)
-	}
-}

@@ -13,8 +13,6 @@ var (
 	Any = define(Definition{ID: "any", Name: `"any"`, OID: 2276, Category: CategoryPseudo})
 	// AnyNonArray is Any without arrays.
 	AnyNonArray = define(Definition{ID: "anynonarray", Name: "anynonarray", OID: 2776, Category: CategoryPseudo})
-	// AnyEnum is AnyElement for enums only.
-	AnyEnum = define(Definition{ID: "anyenum", Name: "anyenum", OID: 3500, Category: CategoryPseudo})
 	// AnyElement and AnyArray are polymorphic: the binder converts all such arguments of a call to one common type, or
 	// to arrays of it, as it does for PostgreSQL's anycompatible. As a result type they stand for that common type.
 	AnyElement = define(Definition{ID: "anyelement", Name: "anyelement", OID: 2283, Category: CategoryPseudo})

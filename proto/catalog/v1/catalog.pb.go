@@ -2623,11 +2623,10 @@ func (x *View) GetTypes() []*ViewType {
 type ViewType struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint32                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// As the text of the query has them in casts, if it has.
-	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The names by which the casts in the text call the type, in lower case. They keep their meaning when it is renamed.
+	Names []string `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
 	// The labels that the text has as literals.
-	Labels        []string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
+	Labels        []string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2669,18 +2668,11 @@ func (x *ViewType) GetId() uint32 {
 	return 0
 }
 
-func (x *ViewType) GetNamespace() string {
+func (x *ViewType) GetNames() []string {
 	if x != nil {
-		return x.Namespace
+		return x.Names
 	}
-	return ""
-}
-
-func (x *ViewType) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
+	return nil
 }
 
 func (x *ViewType) GetLabels() []string {
@@ -6481,7 +6473,7 @@ type FinishRestore struct {
 	// Made by this command. Their sources have the ids of now; views among them those that they come with here, which no table has. Each view follows those that
 	// it reads.
 	Views []*View `protobuf:"bytes,60,rep,name=views,proto3" json:"views,omitempty"`
-	// Made by this command, unless a type of that name exists and has all their values. Format 9.
+	// Made by this command. They come with ids that no table has, by which the views name them. Format 9.
 	Types         []*EnumType `protobuf:"bytes,70,rep,name=types,proto3" json:"types,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -12719,12 +12711,11 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\rcreated_at_us\x18\n" +
 	" \x01(\x03R\vcreatedAtUs\x12\"\n" +
 	"\rupdated_at_us\x18\v \x01(\x03R\vupdatedAtUs\x12*\n" +
-	"\x05types\x18\f \x03(\v2\x14.catalog.v1.ViewTypeR\x05types\"d\n" +
+	"\x05types\x18\f \x03(\v2\x14.catalog.v1.ViewTypeR\x05types\"H\n" +
 	"\bViewType\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +
-	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06labels\x18\x04 \x03(\tR\x06labels\"m\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x16\n" +
+	"\x06labels\x18\x03 \x03(\tR\x06labels\"m\n" +
 	"\n" +
 	"ViewSource\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1c\n" +

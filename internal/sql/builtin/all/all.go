@@ -4,6 +4,7 @@ package all
 import (
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/aggregatefn"
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/arrayfn"
+	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/enumfn"
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/idfn"
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/jsonfn"
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/mathfn"

@@ -7,15 +7,9 @@ import (
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 )
 
-// arrayParam sends a list as its JSON text, which = ANY($1) reads, and which is the value of a JSON column. For BYTES the query role takes the numbers as
+// arrayParam sends a list as its JSON text, which = ANY($1) reads, and which is the value of an array or a JSON column. For BYTES the query role takes the numbers as
 // bytes: results show them so.
 func arrayParam(number int, list []any) (*queryv1.Param, error) {
-	for _, item := range list {
-		switch item.(type) {
-		case []any, map[string]any:
-			return nil, invalidParameter("parameter $%d has an array or an object in it; send it as a string", number)
-		}
-	}
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)

@@ -375,7 +375,6 @@ func TestHostileBodies(t *testing.T) {
 		"depth 10^6":     {`{"params":` + strings.Repeat("[", 1_000_000), 400, "INVALID_INPUT"},
 		"2 MB number":    {`{"sql":"x","params":[` + strings.Repeat("9", 2<<20) + `]}`, 400, "INVALID_PARAMETER"},
 		"1e999999999":    {`{"sql":"x","params":[1e999999999]}`, 400, "INVALID_PARAMETER"},
-		"nested array":   {`{"sql":"x","params":[[[1]]]}`, 400, "INVALID_PARAMETER"},
 		"object param":   {`{"sql":"x","params":[{"a":1}]}`, 400, "INVALID_PARAMETER"},
 		"params a text":  {`{"sql":"x","params":"1"}`, 400, "INVALID_PARAMETER"},
 		"65,536 params":  {`{"sql":"x","params":[1` + strings.Repeat(",1", 65_535) + `]}`, 400, "INVALID_PARAMETER"},

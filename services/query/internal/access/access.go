@@ -49,6 +49,7 @@ const (
 	ConsumeTopics
 	ManageViews
 	DefineAnywhere    // DDL in a namespace with user_ddl = false
+	ManageTypes       // which types: see AlterType
 	AlterOthersValues // DDL on a USER table that loses or reveals values of other accounts
 )
 
@@ -99,6 +100,7 @@ var matrix = map[Action]struct {
 	ConsumeTopics:         {"consume topics", row(no, no, yes, yes, yes)},
 	ManageViews:           {"create, alter or drop views", row(no, no, no, yes, yes)},
 	DefineAnywhere:        {"run DDL in a namespace with user_ddl = false", row(no, no, yes, yes, yes)},
+	ManageTypes:           {"create, alter or drop types", row(no, yes, yes, yes, yes)},
 	AlterOthersValues:     {"restructure a table in which other accounts have rows", row(no, no, yes, yes, yes)},
 }
 
@@ -202,6 +204,14 @@ func Alter(id catalog.Identity, t *catalog.Table) error {
 		return nil
 	}
 	return named(Can(id.Role, AlterAnyTable), t)
+}
+
+// AlterType decides who may alter or drop a type: its owner and administrators.
+func AlterType(id catalog.Identity, owner, name string) error {
+	if Can(id.Role, AlterAnyTable) == nil || owner == id.UserID {
+		return Can(id.Role, ManageTypes)
+	}
+	return dberr.New(dberr.PermissionDenied, "permission denied: must be owner of type %s", name)
 }
 
 // AddCheck decides who may add a CHECK constraint to a table that may have rows. Whether they meet a condition tells what is in them, so it is for

@@ -68,6 +68,7 @@ type Query struct {
 	Tables  []*Table
 	// Views are those that the query reads, directly or through other views.
 	Views []*catalogv1.View
+	Enums EnumUses
 	// ParamTypes are the types that the context gave to text and NULL parameters; the zero type where it gave none.
 	ParamTypes []types.Type
 }

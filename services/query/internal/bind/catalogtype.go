@@ -94,6 +94,9 @@ func (b *binder) catalogCall(name string, args []*tree.Expr) (*tree.Expr, error)
 		if t.Long {
 			t = types.Int8
 		}
+		if t.Base().IsEnum() {
+			return tree.NewConst(datum.Int(int64(t.ResultColumn("").Type.OID())), catalogTypes["regtype"]), nil
+		}
 		return b.objectNamed(textConst(t.String()), catalogTypes["regtype"], false)
 	case len(args) == 1 && strings.HasPrefix(name, "to_") && objectKind(to) != "":
 		return b.objectNamed(args[0], to, true)

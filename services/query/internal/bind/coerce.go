@@ -102,7 +102,7 @@ func (b *binder) mapArray(array *tree.Expr, convert func(element *tree.Expr) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := types.ArrayOf(converted.Type)
+	t := types.ArrayOf(converted.Type).NativeIf(array.Type.Native)
 	if converted.Unlabeled() == element {
 		return relabel(array, t), nil
 	}
@@ -192,6 +192,9 @@ func (b *binder) typeName(n *pg.TypeName) (types.Type, error) {
 	t, ok, err := types.Named(name, params)
 	if !ok {
 		t, ok = catalogTypes[name]
+	}
+	if !ok && len(params) == 0 {
+		t, ok = b.enumNamed(name)
 	}
 	if !ok { // a spelling that only column definitions have, such as SERIAL
 		var c catalog.Column

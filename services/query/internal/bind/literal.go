@@ -89,6 +89,7 @@ func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 	if location, written := b.literals[e]; err != nil && written {
 		return nil, b.located(err, location)
 	}
+	b.noteLabels(d, to)
 	if err == nil && isOpenNumeric {
 		to = types.NumericOfConstant(d)
 	}

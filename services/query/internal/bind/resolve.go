@@ -242,6 +242,7 @@ func (b *binder) apply(c *candidate) (e *tree.Expr, err error) {
 	case e.Type.Is(types.Numeric) && e.Type.Precision == 0:
 		e.Type = anyNumeric
 	}
+	e.Type = e.Type.NativeIf(slices.ContainsFunc(c.args, func(arg *tree.Expr) bool { return arg.Type.Native }))
 	return e, err
 }
 

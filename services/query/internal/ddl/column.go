@@ -17,10 +17,17 @@ type scope struct {
 	state *catalogview.State
 	// namespace is the table's, folded.
 	namespace string
+	// session is the default namespace of the statement, where it is known.
+	session string
 }
 
 func (d *DDL) scope(namespace string) scope {
 	return scope{state: d.Catalog.State(), namespace: catalog.FoldName(namespace)}
+}
+
+func (s scope) from(session string) scope {
+	s.session = session
+	return s
 }
 
 // column resolves a column definition. The column has no id yet.
@@ -49,7 +56,7 @@ type Change struct {
 
 // Changes resolves the changes of ALTER TABLE in the given default namespace.
 func (d *DDL) Changes(namespace string, s *sqlfront.AlterTable) ([]Change, error) {
-	return d.scope(cmp.Or(s.Table.Namespace, namespace)).changes(s)
+	return d.scope(cmp.Or(s.Table.Namespace, namespace)).from(namespace).changes(s)
 }
 
 func (s scope) changes(alter *sqlfront.AlterTable) ([]Change, error) {

@@ -3,6 +3,7 @@
 package ddl
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -86,6 +87,11 @@ func (d *DDL) checkEmpty(namespace string) error {
 			return refuse("view " + v.GetNamespace() + "." + v.GetName())
 		}
 	}
+	for _, t := range state.Types {
+		if t.Proto().GetNamespace() == name {
+			return refuse("type " + t.QualifiedName())
+		}
+	}
 	for _, t := range state.Topics {
 		if catalog.FoldName(t.GetNamespace()) == name {
 			return refuse("topic " + t.GetNamespace() + "." + t.GetName())
@@ -96,10 +102,12 @@ func (d *DDL) checkEmpty(namespace string) error {
 
 // CreateTable executes CREATE TABLE in the given default namespace.
 func (d *DDL) CreateTable(ctx context.Context, id catalog.Identity, namespace string, s *sqlfront.CreateTable) (string, error) {
-	if s.Table.Namespace != "" {
-		namespace = s.Table.Namespace
-	}
-	t, err := define(id, d.scope(namespace), d.namespace(namespace), s)
+	var t *catalog.Table
+	err := d.Catalog.CatchUp(ctx, func() (err error) { // another node may just have created a type
+		in := cmp.Or(s.Table.Namespace, namespace)
+		t, err = define(id, d.scope(in).from(namespace), d.namespace(in), s)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}

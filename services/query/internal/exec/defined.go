@@ -85,7 +85,7 @@ func (r *Runner) scanStored(ctx context.Context, tx *transaction.Transaction, t 
 // storedColumn reports whether storage has a column, as the transaction knows it.
 func storedColumn(stored *catalog.Table, c *catalog.Column) (bool, error) {
 	s, there := stored.AnyColumn(c.ID)
-	if there && s.Type != c.Type {
+	if there && !c.Type.Reads(s.Type) {
 		return false, dberr.New(dberr.Unsupported, "column \"%s\" of %s has got another type in this transaction, which cannot read it before COMMIT", c.Name, stored.QualifiedName())
 	}
 	return there, nil

@@ -61,6 +61,7 @@ type prepared struct {
 type preparedKey struct {
 	text, namespace, kinds     string
 	staged, declared, unpadded bool
+	nativeArrays               bool
 }
 
 // prepare returns the plan of a SELECT and checks the caller's privileges.
@@ -70,7 +71,7 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 		kinds[i] = byte(d.Kind())
 	}
 	key := preparedKey{text: sel.Text(), namespace: env.Namespace, kinds: string(kinds), staged: env.Staged(),
-		declared: sel.Declared || env.Declared, unpadded: env.Unpadded}
+		declared: sel.Declared || env.Declared, unpadded: env.Unpadded, nativeArrays: env.NativeArrays}
 	p, ok := r.prepared.Get(key)
 	if !ok || !p.current(state) {
 		var err error
@@ -106,6 +107,11 @@ func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, key p
 	}
 	p := &prepared{Query: q, scans: make([]*tree.Node, len(q.Tables))}
 	p.state.Store(in.State)
+	for i, e := range q.Plan.Output {
+		if key.nativeArrays && e.Type.IsArray() && q.Columns[i].Origin == nil {
+			q.Plan.Output[i] = &tree.Expr{Op: tree.Relabel, Type: e.Type.NativeIf(true), Args: []*tree.Expr{e}}
+		}
+	}
 	if err := p.shown.Once(p.describe); err != nil {
 		return nil, err
 	}
@@ -175,6 +181,9 @@ func (p *prepared) current(state *catalogview.State) bool {
 		if state.Views[v.GetId()] != v {
 			return false
 		}
+	}
+	if !p.Enums.Current(state) {
+		return false
 	}
 	p.state.Store(state)
 	return true

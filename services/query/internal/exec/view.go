@@ -26,10 +26,14 @@ func (r *Runner) View(ctx context.Context, env plan.Env, s *sqlfront.CreateView)
 	in := r.bindInput(state, &env, s.Query)
 	names := &viewquery.Names{Tables: map[int32]viewquery.Table{}, Columns: map[int32][]viewquery.Column{}}
 	in.Names = names
-	if _, err := bind.Select(ctx, in, s.Query.Tree); err != nil {
+	bound, err := bind.Select(ctx, in, s.Query.Tree)
+	if err != nil {
 		return nil, err
 	}
 	v := &catalogv1.View{}
+	for _, use := range bound.Enums {
+		v.Types = append(v.Types, use.ViewType)
+	}
 	if v.Query, v.Sources, err = viewquery.Stored(state, s.Stored, names); err != nil {
 		return nil, err
 	}
@@ -75,7 +79,7 @@ func viewColumn(f arrow.Field) catalog.Column {
 	case catalog.OIDInt2:
 		c.Type = catalog.Type{Kind: catalog.SmallInt}
 	}
-	if c.Type.Kind == catalog.Text {
+	if c.Type.Element().Kind == catalog.Text {
 		c.Modifier = catalog.Modifier{Length: uint32(rowbatch.LengthOf(f)), Padded: rowbatch.IsPadded(f)}
 	}
 	return c

@@ -3,7 +3,6 @@ package optimize
 import (
 	"slices"
 
-	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
@@ -31,8 +30,7 @@ func (s scanned) column(e *tree.Expr) (id uint32, ok bool) {
 	if e.Op != tree.Column || !s.slots.Has(e.Slot) {
 		return 0, false
 	}
-	switch e.Type.Definition().Column {
-	case catalog.JSON, catalog.File, catalog.Embedding:
+	if !e.Type.StoredInOrder() {
 		return 0, false
 	}
 	return s.Scan.Columns[slices.Index(s.Slots, e.Slot)], true

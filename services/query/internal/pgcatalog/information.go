@@ -63,23 +63,37 @@ func (s *Session) columnTypes(r *rows) error {
 	return s.userTables(func(t *relation) error {
 		for i := range t.columns {
 			c := &t.columns[i]
-			text, err := defaultText(c)
+			text, err := s.defaultText(c)
 			if err != nil {
 				return err
 			}
 			oid, _ := postgresType(c)
-			name := formatType(oid, noModifier)
-			if c.Type.Kind == catalog.Embedding || c.Type.Kind == catalog.File { // which PostgreSQL has not
-				name = c.Type.String()
-			}
+			name, udtSchema, udtName := dataType(c, oid)
 			values := []any{"table_schema", t.schema, "table_name", t.name, "column_name", c.Name, "ordinal_position", i + 1, "column_default", datum.TextOrNull(text),
-				"is_nullable", yesNo(!c.NotNull && !c.PrimaryKey), "data_type", name, "udt_catalog", owner, "udt_schema", systemtable.PGCatalog,
-				"udt_name", typeRows()[oid].name, "dtd_identifier", strconv.Itoa(i + 1), "is_self_referencing", "NO", "is_identity", "NO", "identity_cycle", "NO",
+				"is_nullable", yesNo(!c.NotNull && !c.PrimaryKey), "data_type", name, "udt_catalog", owner, "udt_schema", udtSchema,
+				"udt_name", udtName, "dtd_identifier", strconv.Itoa(i + 1), "is_self_referencing", "NO", "is_identity", "NO", "identity_cycle", "NO",
 				"is_generated", "NEVER", "is_updatable", yesNo(t.kind == "r")}
 			r.add(append(values, sizes(c, oid)...)...)
 		}
 		return nil
 	})
+}
+
+// dataType is what information_schema says of a column's type, and of the type that underlies it.
+func dataType(c *catalog.Column, oid uint32) (name, udtSchema, udtName string) {
+	switch e := c.Type.Enum; {
+	case c.Type.Kind == catalog.Enum:
+		return "USER-DEFINED", e.Namespace(), e.Name()
+	case !e.IsZero():
+		return "ARRAY", e.Namespace(), "_" + e.Name()
+	case c.Type.Kind == catalog.Array:
+		name = "ARRAY"
+	case c.Type.Kind == catalog.Embedding || c.Type.Kind == catalog.File: // which PostgreSQL has not
+		name = c.Type.String()
+	default:
+		name = formatType(oid, noModifier)
+	}
+	return name, systemtable.PGCatalog, typeRowOf(oid).name
 }
 
 // sizes are the columns that say how much a value may hold.

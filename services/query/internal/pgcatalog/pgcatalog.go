@@ -196,7 +196,7 @@ var fills = map[string]func(s *Session, r *rows) error{
 	"pg_namespace": (*Session).namespaces, "pg_class": (*Session).relations, "pg_attribute": (*Session).attributes, "pg_attrdef": (*Session).defaults,
 	"pg_index": (*Session).indexes, "pg_constraint": (*Session).constraints, "pg_tables": (*Session).tables, "pg_indexes": (*Session).indexTexts,
 	"pg_views": (*Session).views, "information_schema.views": (*Session).viewTexts, "information_schema.view_table_usage": (*Session).viewTables,
-	"pg_policies": (*Session).policies, "pg_policy": (*Session).policyRows,
+	"pg_type": (*Session).types, "pg_enum": (*Session).labels, "pg_policies": (*Session).policies, "pg_policy": (*Session).policyRows,
 	"information_schema.schemata": (*Session).schemata, "information_schema.tables": (*Session).tableNames, "information_schema.columns": (*Session).columnTypes,
 	"information_schema.table_constraints": (*Session).tableConstraints, "information_schema.key_column_usage": (*Session).keyColumns,
 	"information_schema.check_constraints":       (*Session).checkClauses,

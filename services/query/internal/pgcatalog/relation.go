@@ -204,7 +204,8 @@ func (s *Session) attributes(r *rows) error {
 			c := &columns[i]
 			oid, modifier := postgresType(c)
 			size, byValue, align, storage := sizeOf(oid)
-			r.add("attrelid", rel.oid, "attname", c.Name, "atttypid", oid, "attstattarget", -1, "attlen", size, "attnum", i+1, "attcacheoff", -1,
+			r.add("attrelid", rel.oid, "attname", c.Name, "atttypid", oid, "attstattarget", -1, "attlen", size, "attnum", i+1, "attcacheoff", -1, "attndims", dimensions(c),
+
 				"atttypmod", int(modifier), "attbyval", byValue, "attalign", align, "attstorage", storage, "attcompression", "", "attnotnull", c.NotNull || c.PrimaryKey,
 				"atthasdef", c.Default.Kind != catalog.NoDefault, "attidentity", "", "attgenerated", "", "attislocal", true, "attcollation", collationOf(oid))
 		}
@@ -212,13 +213,20 @@ func (s *Session) attributes(r *rows) error {
 	return nil
 }
 
+func dimensions(c *catalog.Column) int {
+	if c.Type.Kind == catalog.Array {
+		return 1
+	}
+	return 0
+}
+
 // collationOf is that of a type's values: all texts compare by their bytes, which is the default here.
-func collationOf(oid uint32) datum.Datum { return typeRows()[oid].collation }
+func collationOf(oid uint32) datum.Datum { return typeRowOf(oid).collation }
 
 func (s *Session) defaults(r *rows) error {
 	for _, rel := range s.all() {
 		for i := range rel.columns {
-			text, err := defaultText(&rel.columns[i])
+			text, err := s.defaultText(&rel.columns[i])
 			if err != nil {
 				return err
 			}

@@ -106,6 +106,11 @@ var typeRows = sync.OnceValue(func() map[uint32]*typeRow {
 		out[uint32(at("oid").AsInt())] = &typeRow{name: at("typname").AsText(), element: uint32(at("typelem").AsInt()), array: uint32(at("typarray").AsInt()),
 			size: at("typlen"), byValue: at("typbyval"), align: at("typalign"), storage: at("typstorage"), collation: at("typcollation")}
 	}
+	for _, k := range catalog.DerivedKinds() {
+		scalar, array := *out[k.Physical.Info().OID], listRow
+		scalar.name, scalar.array, array.name, array.element = k.Spellings[0], k.ArrayOID, "_"+k.Spellings[0], k.OID
+		out[k.OID], out[k.ArrayOID] = &scalar, &array
+	}
 	return out
 })
 

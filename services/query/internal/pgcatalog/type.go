@@ -21,7 +21,7 @@ const noModifier = -1
 // headerBytes are added to lengths and precisions in a typmod.
 const headerBytes = 4
 
-// formatType is a type's name in SQL.
+// formatType is the name of a built-in type in SQL.
 func formatType(oid uint32, modifier int64) string {
 	if oid == 0 {
 		return "-"
@@ -62,6 +62,9 @@ func postgresType(c *catalog.Column) (oid uint32, modifier int64) {
 	switch {
 	case c.PostgresOID != 0:
 		return c.PostgresOID, noModifier
+	case c.Type.Kind == catalog.Array:
+		oid, modifier = postgresType(c.Element())
+		return catalog.ArrayOID(oid), modifier
 	case c.Type.Kind == catalog.Text && m.Padded:
 		return catalog.OIDBPChar, int64(m.Length) + headerBytes
 	case c.Type.Kind == catalog.Text && m.Length == catalog.LengthMax:
@@ -87,13 +90,13 @@ func postgresType(c *catalog.Column) (oid uint32, modifier int64) {
 }
 
 // defaultText is a column's DEFAULT as PostgreSQL writes it back; empty without one.
-func defaultText(c *catalog.Column) (string, error) {
+func (s *Session) defaultText(c *catalog.Column) (string, error) {
 	text, err := systemtable.DefaultText(c)
 	if err != nil || text == "" {
 		return "", err
 	}
 	oid, _ := postgresType(c)
-	of := "::" + formatType(oid, noModifier)
+	of := "::" + s.formatType(oid, noModifier)
 	switch {
 	case strings.HasSuffix(text, "()"):
 		return strings.ToLower(text), nil
@@ -107,6 +110,6 @@ func defaultText(c *catalog.Column) (string, error) {
 
 // sizeOf is typlen and typbyval.
 func sizeOf(oid uint32) (size datum.Datum, byValue datum.Datum, align, storage datum.Datum) {
-	r := typeRows()[oid]
+	r := typeRowOf(oid)
 	return r.size, r.byValue, r.align, r.storage
 }

@@ -26,6 +26,8 @@ type Env struct {
 	Transaction *transaction.Transaction
 	// Unpadded leaves CHAR(n) values as they are stored, for a result that another statement reads.
 	Unpadded bool
+	// NativeArrays returns computed arrays as arrays and not as JSON text, which has no form for some elements.
+	NativeArrays bool
 	// Streamed says that the result is expected to be too large for one message.
 	Streamed bool
 	// Declared: a star stands for the declared columns, without the system columns.

@@ -67,8 +67,7 @@ func (e *Executor) check(ctx context.Context, c call, s sqlfront.Statement) erro
 		return d.allowed(ctx, c)
 	}
 	switch s.(type) {
-	case *sqlfront.CreateEnum, *sqlfront.AddEnumValue, *sqlfront.RenameEnumValue, *sqlfront.RenameType, *sqlfront.DropType,
-		*sqlfront.DropDatabase:
+	case *sqlfront.DropDatabase:
 		return unsupported(s)
 	}
 	return e.checkTables(c, s)
@@ -240,13 +239,7 @@ func (e *Executor) actor(ctx context.Context, id catalog.Identity, name string, 
 	return access.As(id, user, role)
 }
 
-// insteadOf says what does the same, for statements that are not there.
-var insteadOf = map[string]string{"CREATE TYPE": "for an enum use TEXT"}
-
 func unsupported(s sqlfront.Statement) error {
-	if instead := insteadOf[s.Command()]; instead != "" {
-		return dberr.New(dberr.Unsupported, "%s is not supported: %s", s.Command(), instead)
-	}
 	return dberr.New(dberr.Unsupported, "%s is not supported yet", s.Command())
 }
 

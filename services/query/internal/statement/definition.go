@@ -84,6 +84,16 @@ func (e *Executor) command(s sqlfront.Statement) *definition {
 		return doesIn(access.ManageViews, e.DDL.AlterView, s)
 	case *sqlfront.DropView:
 		return doesIn(access.ManageViews, e.DDL.DropView, s)
+	case *sqlfront.CreateEnum:
+		return doesIn(access.ManageTypes, e.DDL.CreateEnum, s)
+	case *sqlfront.AddEnumValue:
+		return doesIn(access.ManageTypes, e.DDL.AddEnumValue, s)
+	case *sqlfront.RenameEnumValue:
+		return doesIn(access.ManageTypes, e.DDL.RenameEnumValue, s)
+	case *sqlfront.RenameType:
+		return doesIn(access.ManageTypes, e.DDL.RenameType, s)
+	case *sqlfront.DropType:
+		return doesIn(access.ManageTypes, e.DDL.DropType, s)
 	}
 	return e.serverCommand(s)
 }
@@ -257,7 +267,8 @@ func defines(s sqlfront.Statement) bool {
 	switch s.(type) {
 	case *sqlfront.CreateNamespace, *sqlfront.AlterNamespace, *sqlfront.DropNamespace, *sqlfront.CreateTable, *sqlfront.AlterTable, *sqlfront.DropTable,
 		*sqlfront.CreateIndex, *sqlfront.DropIndex, *sqlfront.RenameIndex, *sqlfront.CreatePolicy, *sqlfront.AlterPolicy, *sqlfront.DropPolicy,
-		*sqlfront.CreateTopic, *sqlfront.AlterTopic, *sqlfront.GrantTopic, *sqlfront.DropTopic, *sqlfront.CreateView, *sqlfront.AlterView, *sqlfront.DropView:
+		*sqlfront.CreateTopic, *sqlfront.AlterTopic, *sqlfront.GrantTopic, *sqlfront.DropTopic, *sqlfront.CreateView, *sqlfront.AlterView, *sqlfront.DropView,
+		*sqlfront.CreateEnum, *sqlfront.AddEnumValue, *sqlfront.RenameEnumValue, *sqlfront.RenameType, *sqlfront.DropType:
 		return true
 	}
 	return false
@@ -396,6 +407,9 @@ func (t *openTransaction) withoutRows(ctx context.Context, refused error) error 
 		case topic != nil && draft.MadeTopic(topic):
 			undo.Commands = append(undo.Commands, &catalogv1.Command{Command: &catalogv1.Command_DropTopic{
 				DropTopic: &catalogv1.DropTopic{Namespace: topic.GetNamespace(), Name: topic.GetName(), IfExists: true}}})
+		case change.GetTypeChanged().GetId() >= draft.FirstMade():
+			undo.Commands = append(undo.Commands, &catalogv1.Command{Command: &catalogv1.Command_DropType{
+				DropType: &catalogv1.DropType{Types: []*catalogv1.EnumType{change.GetTypeChanged()}, IfExists: true}}})
 		case namespace != nil:
 			undo.Commands = append(undo.Commands, &catalogv1.Command{Command: &catalogv1.Command_DropNamespace{
 				DropNamespace: &catalogv1.DropNamespace{Name: namespace.GetName(), IfExists: true}}})

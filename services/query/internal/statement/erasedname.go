@@ -1,8 +1,5 @@
 package statement
 
-// Erasure leaves the rows of SHARED tables alone, and policies give privileges by the names in them. Before a new
-// account takes an erased name, this file gives those rows a pseudonym, so that the account inherits nothing.
-
 import (
 	"context"
 	"errors"
@@ -17,6 +14,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/audit"
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
@@ -29,6 +27,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
+
+// Erasure leaves the rows of SHARED tables alone, and policies give privileges by the names in them. Before a new
+// account takes an erased name, this file gives those rows a pseudonym, so that the account inherits nothing.
 
 // detachRowsMax bounds the rows that one statement renames, well below the limits of a write.
 const detachRowsMax = 2000
@@ -49,7 +50,9 @@ func (e *Executor) DetachName(ctx context.Context, user string) error {
 	}
 	inTable := func(t *catalog.Table) bool { return t.Names(user) }
 	inTopic := func(t *catalogv1.Topic) bool { return catalog.GrantsTo(t, user) }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(state.Tables)), inTable) && !slices.ContainsFunc(slices.Collect(maps.Values(state.Topics)), inTopic) {
+	ownsType := slices.ContainsFunc(slices.Collect(maps.Values(state.Types)), func(t catalogview.Type) bool { return t.Owner == user })
+	if !ownsType && !slices.ContainsFunc(slices.Collect(maps.Values(state.Tables)), inTable) &&
+		!slices.ContainsFunc(slices.Collect(maps.Values(state.Topics)), inTopic) {
 		return nil
 	}
 	// The audit record of the statement goes with the command that creates the account.

@@ -7,6 +7,7 @@ package viewquery
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
@@ -53,6 +54,8 @@ func Query(state *catalogview.State, view *catalogv1.View) (*pg.SelectStmt, erro
 		switch n := m.(type) {
 		case *pg.RangeVar:
 			err = errorOf(err, renameTable(state, view, n))
+		case *pg.TypeName:
+			renameType(state, view, n)
 		case *pg.RangeFunction:
 			if call := ast.AllUsersCall(n); call != nil && len(call.GetArgs()) == 1 {
 				err = errorOf(err, renameAcross(state, view, call.GetArgs()[0]))
@@ -61,6 +64,16 @@ func Query(state *catalogview.State, view *catalogv1.View) (*pg.SelectStmt, erro
 		return err == nil
 	})
 	return q, err
+}
+
+// renameType gives a cast the name that its enum type has now.
+func renameType(state *catalogview.State, view *catalogv1.View, n *pg.TypeName) {
+	for _, used := range view.GetTypes() {
+		if t, ok := state.Types[used.GetId()]; ok && slices.Contains(used.GetNames(), ast.TypeSpelling(n)) {
+			n.Names = []*pg.Node{pg.MakeStrNode(t.Namespace()), pg.MakeStrNode(t.Name())}
+			return
+		}
+	}
 }
 
 func errorOf(before, now error) error {

@@ -313,6 +313,7 @@ func (b *backingUp) definitions(ctx context.Context) error {
 		}
 		b.d.Topics, b.topics = append(b.d.Topics, raw), append(b.topics, t.GetId())
 	}
+	var views []*catalogv1.View
 	for _, v := range b.node.Catalog.Views() {
 		if b.params.Namespace != "" && b.params.Namespace != v.GetNamespace() {
 			continue
@@ -321,9 +322,9 @@ func (b *backingUp) definitions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		b.d.Views = append(b.d.Views, raw)
+		b.d.Views, views = append(b.d.Views, raw), append(views, v)
 	}
-	return nil
+	return b.addTypes(views)
 }
 
 // versionsOf are all versions of a table, oldest first.

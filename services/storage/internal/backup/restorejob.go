@@ -90,6 +90,7 @@ type restoringBackup struct {
 	sent, again uint64
 	keys        foreignKeys
 	message     string
+	types       restoredTypes
 }
 
 func (r *restoringBackup) run(ctx context.Context) (string, error) {
@@ -147,6 +148,9 @@ func (r *restoringBackup) define(ctx context.Context) (err error) {
 	if r.namespaces, err = r.neededNamespaces(); err != nil {
 		return err
 	}
+	if r.types, err = r.readTypes(); err != nil {
+		return err
+	}
 	tables, err := r.d.DecodeTables()
 	if err != nil {
 		return err
@@ -170,6 +174,11 @@ func (r *restoringBackup) defineTable(ctx context.Context, versions []*catalogv1
 	for _, v := range versions {
 		if v.Id = 0; v.GetNamespace() != name {
 			tabledef.MoveToNamespace(v, name)
+		}
+	}
+	if skipped := r.params.IfNotExists && r.tableNamed(name, newest.GetName()) != nil; !skipped {
+		if err := r.types.link(newest.GetColumns()); err != nil {
+			return err
 		}
 	}
 	resp, err := r.node.apply(ctx, &catalogv1.Command{Command: &catalogv1.Command_RestoreTable{RestoreTable: &catalogv1.RestoreTable{
@@ -354,9 +363,10 @@ func (r *restoringBackup) finish(ctx context.Context) error {
 		return err
 	}
 	message += note
-	_, err = r.node.apply(ctx, &catalogv1.Command{Command: &catalogv1.Command_FinishRestore{FinishRestore: &catalogv1.FinishRestore{
-		RestoreId: r.job.GetJobId(), Namespaces: r.namespaces, Message: message, Progress: proto.CloneOf(r.progress), TableIds: r.ids, TopicIds: r.topicIDs,
-		Views: views}}})
+	finish := &catalogv1.FinishRestore{RestoreId: r.job.GetJobId(), Namespaces: r.namespaces, Message: message, Progress: proto.CloneOf(r.progress),
+		TableIds: r.ids, TopicIds: r.topicIDs, Views: views}
+	r.types.addTo(finish)
+	_, err = r.node.apply(ctx, &catalogv1.Command{Command: &catalogv1.Command_FinishRestore{FinishRestore: finish}})
 	r.message = message
 	return err
 }

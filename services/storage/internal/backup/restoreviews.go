@@ -39,7 +39,7 @@ func (r *restoringBackup) views() (views []*catalogv1.View, note string, err err
 			taken++
 			continue
 		}
-		if !r.readable(v, ids, cluster == r.d.ClusterID) {
+		if !r.readable(v, ids, cluster == r.d.ClusterID) || r.types.linkView(v) != nil {
 			missing++
 			continue
 		}

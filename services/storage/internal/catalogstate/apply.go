@@ -315,7 +315,7 @@ func (t *transaction) command(c *catalogv1.Command) (*catalogv1.ApplyResponse, e
 	return t.topicCommand(c)
 }
 
-// topicCommand applies what is about topics, views and the owners of definitions.
+// topicCommand applies what is about topics, views, types and the owners of definitions.
 func (t *transaction) topicCommand(c *catalogv1.Command) (*catalogv1.ApplyResponse, error) {
 	switch k := c.GetCommand().(type) {
 	case *catalogv1.Command_CreateTopic:
@@ -332,6 +332,12 @@ func (t *transaction) topicCommand(c *catalogv1.Command) (*catalogv1.ApplyRespon
 		return t.alterView(k.AlterView)
 	case *catalogv1.Command_DropView:
 		return t.dropView(k.DropView)
+	case *catalogv1.Command_CreateType:
+		return t.createType(k.CreateType)
+	case *catalogv1.Command_AlterType:
+		return t.alterType(k.AlterType)
+	case *catalogv1.Command_DropType:
+		return t.dropType(k.DropType)
 	}
 	return t.backupCommand(c)
 }

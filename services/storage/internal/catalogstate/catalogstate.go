@@ -120,6 +120,7 @@ type model struct {
 	topics       map[uint32]*catalogv1.Topic
 	sources      map[uint32][]*catalogv1.Topic // by the tables whose changes go to them
 	views        map[uint32]*catalogv1.View
+	types        map[uint32]*catalogv1.EnumType
 }
 
 // entry is a table in both forms.
@@ -146,7 +147,8 @@ func Open(cfg Config) (*State, error) {
 func (s *State) load(tx *bbolt.Tx) error {
 	m := &model{namespaces: map[string]*catalogv1.Namespace{}, tables: map[uint32]*entry{}, byName: map[string]*entry{}, indexes: map[string]bool{},
 		nodes: map[uint32]*catalogv1.Node{}, placements: map[uint32]*catalogv1.Placement{}, erasing: map[string]string{},
-		storages: map[string]*catalogv1.Storage{}, topics: map[uint32]*catalogv1.Topic{}, views: map[uint32]*catalogv1.View{}}
+		storages: map[string]*catalogv1.Storage{}, topics: map[uint32]*catalogv1.Topic{}, views: map[uint32]*catalogv1.View{},
+		types: map[uint32]*catalogv1.EnumType{}}
 	meta := tx.Bucket(bucketMeta)
 	m.version, m.shards, m.clusterID = number(meta, keyVersion), uint32(number(meta, keyShards)), string(meta.Get(keyClusterID))
 	m.factor, m.logFormat = uint32(number(meta, keyFactor)), uint32(number(meta, keyLogFormat))
@@ -162,6 +164,7 @@ func (s *State) load(tx *bbolt.Tx) error {
 		each(tx, bucketStorages, func(s *catalogv1.Storage) { m.storages[s.GetStorageId()] = s }),
 		each(tx, bucketTopics, func(t *catalogv1.Topic) { m.topics[t.GetId()] = t }),
 		each(tx, bucketViews, func(v *catalogv1.View) { m.views[v.GetId()] = v }),
+		each(tx, bucketTypes, func(p *catalogv1.EnumType) { m.types[p.GetId()] = p }),
 		loadErasing(tx, m), loadReceiptNames(tx, m))
 	if err != nil {
 		return err
@@ -301,7 +304,7 @@ func (m *model) clone() *model {
 	c.namespaces, c.tables, c.byName = maps.Clone(m.namespaces), maps.Clone(m.tables), maps.Clone(m.byName)
 	c.nodes, c.placements, c.storages = maps.Clone(m.nodes), maps.Clone(m.placements), maps.Clone(m.storages)
 	c.erasing, c.indexes, c.topics = maps.Clone(m.erasing), maps.Clone(m.indexes), maps.Clone(m.topics) // sources are made anew
-	c.views = maps.Clone(m.views)
+	c.views, c.types = maps.Clone(m.views), maps.Clone(m.types)
 	return &c
 }
 
@@ -325,7 +328,8 @@ func (m *model) removeTable(e *entry) {
 // snapshot is the model on the wire.
 func (m *model) snapshot() *catalogv1.WatchResponse {
 	snap := &catalogv1.Snapshot{Shards: m.shards, ClusterId: m.clusterID, ReplicationFactor: m.replicationFactor(),
-		Nodes: m.sortedNodes(), Placements: m.sortedPlacements(), Storages: m.shownStorages(), Topics: m.sortedTopics(), Views: m.sortedViews()}
+		Nodes: m.sortedNodes(), Placements: m.sortedPlacements(), Storages: m.shownStorages(), Topics: m.sortedTopics(), Views: m.sortedViews(),
+		Types: m.sortedTypes()}
 	for _, n := range m.namespaces {
 		snap.Namespaces = append(snap.Namespaces, n)
 	}

@@ -60,7 +60,8 @@ func (t *transaction) definition(c *catalogv1.Command) (*catalogv1.ApplyResponse
 	switch c.GetCommand().(type) {
 	case *catalogv1.Command_CreateNamespace, *catalogv1.Command_AlterNamespace, *catalogv1.Command_DropNamespace, *catalogv1.Command_DropTable, *catalogv1.Command_AlterTable,
 		*catalogv1.Command_CreateTopic, *catalogv1.Command_AlterTopic, *catalogv1.Command_DropTopic,
-		*catalogv1.Command_CreateView, *catalogv1.Command_AlterView, *catalogv1.Command_DropView:
+		*catalogv1.Command_CreateView, *catalogv1.Command_AlterView, *catalogv1.Command_DropView,
+		*catalogv1.Command_CreateType, *catalogv1.Command_AlterType, *catalogv1.Command_DropType:
 		return t.command(c)
 	case *catalogv1.Command_CreateTable:
 		resp, err := t.command(c)
@@ -69,7 +70,7 @@ func (t *transaction) definition(c *catalogv1.Command) (*catalogv1.ApplyResponse
 		}
 		return resp, err
 	}
-	return nil, refuse(dberr.InvalidArgument, "a transaction supports DDL for namespaces, tables, views, indexes, policies and topics only")
+	return nil, refuse(dberr.InvalidArgument, "a transaction supports DDL for namespaces, tables, views, types, indexes, policies and topics only")
 }
 
 // errPreviewed ends a transaction of the file that is not to be kept.

@@ -1,8 +1,5 @@
 package catalogstate
 
-// The name of an erased account may still stand in SHARED rows and in definitions, where it would give privileges to
-// the next account with that name. This file remembers such names and removes them from definitions.
-
 import (
 	"crypto/sha256"
 	"maps"
@@ -15,6 +12,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 )
+
+// The name of an erased account may still stand in SHARED rows and in definitions, where it would give privileges to
+// the next account with that name. This file remembers such names and removes them from definitions.
 
 // bucketErasedNames has the SHA-256 of each erased name as a key. The first FinishErase of format 9 creates it.
 var bucketErasedNames = []byte("erased_names")
@@ -130,5 +130,5 @@ func (t *transaction) disownUser(c *catalogv1.DisownUser) (*catalogv1.ApplyRespo
 			}
 		}
 	}
-	return changed(), nil
+	return changed(), t.disownTypes(user)
 }

@@ -102,6 +102,9 @@ func (t *transaction) dropNamespace(c *catalogv1.DropNamespace) (*catalogv1.Appl
 	if name == catalog.DefaultNamespace {
 		return nil, refuse(dberr.InvalidOperation, "Namespace '%s' cannot be dropped", name)
 	}
+	if err := t.eachTypeOf(name, func(p *catalogv1.EnumType) error { return t.model.checkUnused(p, name) }); err != nil {
+		return nil, err
+	}
 	if err := t.dropViewsOf(name, c.GetCascade()); err != nil {
 		return nil, err
 	}
@@ -116,6 +119,9 @@ func (t *transaction) dropNamespace(c *catalogv1.DropNamespace) (*catalogv1.Appl
 		if err := t.removeTable(e); err != nil {
 			return nil, err
 		}
+	}
+	if err := t.eachTypeOf(name, t.removeType); err != nil {
+		return nil, err
 	}
 	if err := t.dropTopicsOf(name); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package catalogstate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -186,6 +187,9 @@ func (t *transaction) finishRestore(c *catalogv1.FinishRestore) (*catalogv1.Appl
 			}
 		}
 	}
+	if err := t.restoreTypes(c, tables); err != nil {
+		return nil, err
+	}
 	for _, p := range tables {
 		if err := t.bucket(bucketRestoring).Delete(restoringKey(c.GetRestoreId(), p.GetId())); err != nil {
 			return nil, err
@@ -262,7 +266,7 @@ func (t *transaction) checkFinish(c *catalogv1.FinishRestore, tables []*catalogv
 			return refuse(dberr.AlreadyExists, "View %s was created meanwhile", catalog.ViewName(p))
 		}
 	}
-	return checkJobTexts(c.GetRestoreId(), c.GetMessage())
+	return cmp.Or(checkJobTexts(c.GetRestoreId(), c.GetMessage()), t.checkRestoredTypes(c, tables))
 }
 
 func (t *transaction) abandonRestore(id string) (*catalogv1.ApplyResponse, error) {

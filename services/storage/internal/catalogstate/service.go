@@ -278,6 +278,8 @@ func (s *State) admit(c *catalogv1.Command) error {
 		return m.hasRoomForTopics(c)
 	case *catalogv1.Command_CreateView:
 		return m.hasRoomForViews(c)
+	case *catalogv1.Command_CreateType, *catalogv1.Command_AlterType:
+		return s.hasRoomForType(m, c)
 	case *catalogv1.Command_Define:
 		if n := len(k.Define.GetCommands()); n > definitionsMax {
 			return dberr.New(dberr.LimitExceeded, "a transaction with %d DDL statements, the limit is %d (definitionsMax)", n, definitionsMax)

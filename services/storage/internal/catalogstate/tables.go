@@ -39,6 +39,9 @@ func (t *transaction) createTable(c *catalogv1.CreateTable) (*catalogv1.ApplyRes
 	if err := tabledef.Check(p); err != nil {
 		return nil, refusal(err)
 	}
+	if err := t.model.linkTypes(p.GetColumns()...); err != nil {
+		return nil, err
+	}
 	for i, col := range p.GetColumns() {
 		col.Id = uint32(i) + 1
 	}
@@ -145,6 +148,9 @@ func (t *transaction) alterTable(c *catalogv1.AlterTable) (*catalogv1.ApplyRespo
 		a.Job = c.GetJobId()
 	}
 	for _, one := range append([]*catalogv1.AlterTable{c}, c.GetMore()...) {
+		if err := t.model.linkTypes(one.GetAddColumn(), &catalogv1.Column{Type: one.GetModifyColumn().GetType()}); err != nil {
+			return nil, err
+		}
 		if err := a.Apply(one); err != nil {
 			return nil, refusal(err)
 		}

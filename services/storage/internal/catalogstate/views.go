@@ -86,6 +86,9 @@ func (t *transaction) createView(c *catalogv1.CreateView) (*catalogv1.ApplyRespo
 	if t.model.namespaces[p.GetNamespace()] == nil {
 		return nil, refuse(dberr.NamespaceNotFound, "Namespace '%s' does not exist. Create it first with CREATE NAMESPACE %s", p.GetNamespace(), p.GetNamespace())
 	}
+	if err := t.model.linkTypes(p.GetColumns()...); err != nil {
+		return nil, err
+	}
 	was := t.model.viewNamed(p.GetNamespace(), p.GetName())
 	switch {
 	case was != nil && c.GetIfNotExists():

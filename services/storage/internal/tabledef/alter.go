@@ -1,7 +1,7 @@
 package tabledef
 
 import (
-	"bytes"
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -131,6 +131,7 @@ func (a Alteration) addColumn(in *catalogv1.Column) error {
 		if c.Backfill = c.GetDefault().GetKind(); !catalog.DefaultKind(c.GetBackfill()).Volatile() {
 			return dberr.New(dberr.InvalidArgument, "Column '%s': only a DEFAULT that generates ids is backfilled", name)
 		}
+		c.BackfillExpression = c.GetDefault().GetExpression()
 	}
 	switch {
 	case !c.GetNotNull(), len(c.GetMissing()) > 0:
@@ -226,7 +227,11 @@ func (a Alteration) narrow(c *catalogv1.Column, to *catalogv1.Type) error {
 	if from.GetLength() == to.GetLength() && from.GetPadded() == to.GetPadded() && from.GetFraction() == to.GetFraction() && (from.Fraction == nil) == (to.Fraction == nil) {
 		return nil
 	}
-	if c.GetPrimaryKey() && to.GetLength() != 0 && (from.GetLength() == 0 || to.GetLength() < from.GetLength()) {
+	shortens := to.GetLength() != 0 && (from.GetLength() == 0 || to.GetLength() < from.GetLength())
+	if shortens && from.GetKind() == catalogv1.TypeKind_TYPE_KIND_ARRAY {
+		return dberr.New(dberr.Unsupported, "Column '%s': the elements of an array cannot be shortened: add a column, fill it by UPDATE, and rename it", c.GetName())
+	}
+	if shortens && c.GetPrimaryKey() {
 		return dberr.New(dberr.InvalidOperation, "Column '%s' is part of the primary key: its type cannot be narrowed", c.GetName())
 	}
 	c.Type = proto.CloneOf(from)
@@ -285,7 +290,7 @@ func (a Alteration) setDefault(name string, d *catalogv1.Default) error {
 	if d == nil {
 		d = &catalogv1.Default{}
 	}
-	if c.GetDefault().GetKind() == d.GetKind() && bytes.Equal(c.GetDefault().GetLiteral(), d.GetLiteral()) {
+	if proto.Equal(cmp.Or(c.GetDefault(), &catalogv1.Default{}), d) {
 		return nil
 	}
 	c.Default = d
@@ -294,7 +299,7 @@ func (a Alteration) setDefault(name string, d *catalogv1.Default) error {
 
 // checkDefault checks what would otherwise be found by every INSERT only.
 func checkDefault(c *catalogv1.Column) error {
-	if k := c.GetDefault().GetKind(); k < 0 || k > catalogv1.DefaultKind_DEFAULT_KIND_UUID_V4 {
+	if k := c.GetDefault().GetKind(); k < 0 || k > catalogv1.DefaultKind_DEFAULT_KIND_VOLATILE {
 		return dberr.New(dberr.InvalidArgument, "Column '%s' has a DEFAULT of no known kind", c.GetName())
 	}
 	if c.GetDefault().GetKind() != catalogv1.DefaultKind_DEFAULT_KIND_LITERAL {

@@ -192,7 +192,7 @@ func Settle(p *catalogv1.Table) {
 	p.Checks = slices.DeleteFunc(p.GetChecks(), func(c *catalogv1.Check) bool { return c.GetJob() != "" })
 	for _, c := range p.GetColumns() {
 		c.NotNullJob, c.NotNullType, c.NotNullAdded = "", nil, false
-		c.BackfillJob, c.Backfill = "", 0
+		c.BackfillJob, c.Backfill, c.BackfillExpression = "", 0, nil
 	}
 }
 
@@ -202,7 +202,7 @@ func Settle(p *catalogv1.Table) {
 func EndJob(p *catalogv1.Table, job string, done bool) (changed bool, removed uint32) {
 	for _, c := range p.GetColumns() {
 		if c.GetBackfillJob() == job { // the column stays, also if some rows have no value
-			c.BackfillJob, c.Backfill, changed = "", 0, true
+			c.BackfillJob, c.Backfill, c.BackfillExpression, changed = "", 0, nil, true
 		}
 	}
 	if changed {

@@ -28,6 +28,8 @@ const (
 	// for rows.
 	FormatPlain  = 1
 	FormatTopics = 2
+	// FormatTypes has arrays or enums.
+	FormatTypes = 3
 
 	// descriptionMax bounds the file in bytes: the definitions of all tables are in it.
 	descriptionMax = 1 << 30
@@ -39,7 +41,7 @@ const (
 
 // Description is what a backup is.
 type Description struct {
-	// Format is FormatPlain or FormatTopics.
+	// Format is one of FormatPlain to FormatTypes.
 	Format int `json:"format"`
 	// ID is that of the job that made it.
 	ID        string `json:"id"`
@@ -62,6 +64,7 @@ type Description struct {
 	Topics     []json.RawMessage   `json:"topics,omitempty"`
 	// Views are each behind those that they read.
 	Views    []json.RawMessage `json:"views,omitempty"`
+	Types    []json.RawMessage `json:"types,omitempty"`
 	Accounts *Sum              `json:"accounts,omitempty"`
 	// AccountsWritten counts how often the accounts were written anew, without users who were erased.
 	AccountsWritten int `json:"accounts_written,omitempty"`
@@ -183,8 +186,8 @@ func ReadDescription(ctx context.Context, t Target) (*Description, error) {
 	if err := json.Unmarshal(raw, d); err != nil {
 		return nil, damaged(DescriptionFile, "%v", err)
 	}
-	if d.Format < FormatPlain || d.Format > FormatTopics {
-		return nil, dberr.New(dberr.Unsupported, "the backup has format %d, this version reads up to %d: use a newer version", d.Format, FormatTopics)
+	if d.Format < FormatPlain || d.Format > FormatTypes {
+		return nil, dberr.New(dberr.Unsupported, "the backup has format %d, this version reads up to %d: use a newer version", d.Format, FormatTypes)
 	}
 	return d, nil
 }
@@ -260,6 +263,18 @@ func (d *Description) DecodeViews() (list []*catalogv1.View, err error) {
 			return nil, err
 		}
 		list = append(list, v)
+	}
+	return list, nil
+}
+
+// DecodeTypes returns the enum types.
+func (d *Description) DecodeTypes() (list []*catalogv1.EnumType, err error) {
+	for _, raw := range d.Types {
+		t := new(catalogv1.EnumType)
+		if err := decode(raw, t); err != nil {
+			return nil, err
+		}
+		list = append(list, t)
 	}
 	return list, nil
 }
