@@ -23,6 +23,7 @@ type Type struct {
 	Precision, Scale uint8
 	Dimension        uint16
 	// ElemOID is set in results only. It is PostgreSQL's type of the elements where Elem does not tell it, as for varchar.
+	// It also tells json from jsonb, in a type that is no array.
 	ElemOID uint16   `json:",omitempty"`
 	Enum    EnumType `json:",omitzero"`
 }

@@ -31,6 +31,8 @@ const (
 	File      TypeKind = 17
 	Array     TypeKind = 18
 	Enum      TypeKind = 19
+	// NumericText is a NUMERIC of the PostgreSQL dialect, in which each value has its own scale.
+	NumericText TypeKind = 20
 )
 
 // KindInfo declares a kind of column type.
@@ -78,6 +80,7 @@ var kinds, spellings = indexKinds([]KindInfo{
 	{Kind: File, Name: "FILE", WireName: "File", OID: OIDText, Unordered: true, Spellings: []string{"file"}},
 	{Kind: Array, Name: "ARRAY", WireName: "Array", Format: FormatTypes},
 	{Kind: Enum, Name: "ENUM", WireName: "Enum", Format: FormatTypes},
+	{Kind: NumericText, Name: "NUMERIC", WireName: "Numeric", OID: OIDNumeric, ArrayOID: 1231, Physical: Text, Unordered: true, Format: FormatTypes},
 })
 
 func indexKinds(list []KindInfo) (all [256]KindInfo, byName map[string]TypeKind) {
@@ -133,10 +136,10 @@ func findKind(matches func(*KindInfo) bool) (TypeKind, bool) {
 	return 0, false
 }
 
-// DerivedKinds are the kinds that borrow the encodings of another.
+// DerivedKinds are the kinds that borrow the encodings of another, and have a name of their own in SQL.
 func DerivedKinds() (list []*KindInfo) {
 	for i := range kinds {
-		if kinds[i].Kind.Derived() {
+		if kinds[i].Kind.Derived() && len(kinds[i].Spellings) > 0 {
 			list = append(list, &kinds[i])
 		}
 	}

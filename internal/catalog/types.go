@@ -111,9 +111,12 @@ var JSONB = Type{Kind: JSON, Precision: jsonbForm}
 // of the type JSON stay as they were written.
 func (t Type) Canonical() bool { return t.Kind == JSON && t.Precision == jsonbForm }
 
-// Shown is the type as results have it, which do not tell JSONB from JSON.
+// LocalTimestamp is a TIMESTAMP of the PostgreSQL dialect, which ignores the offset in a text. It is marked as JSONB is.
+var LocalTimestamp = Type{Kind: Timestamp, Precision: 1}
+
+// Shown is the type as results have it, which do not tell JSONB from JSON, nor LocalTimestamp from Timestamp.
 func (t Type) Shown() Type {
-	if t.Element().Kind == JSON {
+	if kind := t.Element().Kind; kind == JSON || kind == Timestamp {
 		t.Precision = 0
 	}
 	return t
@@ -211,6 +214,7 @@ const (
 	OIDTimestampTZ uint32 = 1184
 	OIDInterval    uint32 = 1186
 	OIDNumeric     uint32 = 1700
+	OIDRecord      uint32 = 2249
 	OIDUUID        uint32 = 2950
 	OIDJSONB       uint32 = 3802
 )
@@ -262,6 +266,14 @@ func ElementOID(array uint32) uint32 {
 	return 0
 }
 
+// JSONOID is the PostgresOID that a table's column has in results: json if it keeps documents as they were written.
+func (c *Column) JSONOID() uint32 {
+	if c.Type.Kind == JSON && !c.Type.Canonical() {
+		return OIDJSON
+	}
+	return 0
+}
+
 // IsArray reports whether a column of a system table holds arrays.
 func (c *Column) IsArray() bool { return c.PostgresOID != 0 && ElementOID(c.PostgresOID) != 0 }
 
@@ -291,6 +303,8 @@ func (c *Column) ShownType() Type {
 		return Type{Kind: Array, Elem: Text, ElemOID: uint16(OIDBPChar)}
 	case t.Elem == Text && c.Modifier.Length > 0:
 		return Type{Kind: Array, Elem: Text, ElemOID: uint16(OIDVarchar)}
+	case c.PostgresOID == OIDJSON:
+		return Type{Kind: JSON, ElemOID: uint16(OIDJSON)}
 	case t.Elem == JSON && !t.Element().Canonical():
 		return Type{Kind: Array, Elem: JSON, ElemOID: uint16(OIDJSON)}
 	}

@@ -115,6 +115,8 @@ func toInstant(d Datum, t catalog.Type) (Datum, error) {
 			return Null, outOfRange(t, FormatText(d, t))
 		}
 		return Time(d.i), nil
+	case Infinity(d) != 0 && want == KindDate:
+		return Date(Infinity(d) * InfiniteDate), nil
 	case d.kind == KindDate && want == KindTimestamp:
 		return DateToTimestamp(d)
 	case d.kind == KindTimestamp && want == KindDate:
@@ -129,6 +131,9 @@ func toInstant(d Datum, t catalog.Type) (Datum, error) {
 
 // DateToTimestamp returns the midnight at which a date begins.
 func DateToTimestamp(d Datum) (Datum, error) {
+	if sign := Infinity(d); sign != 0 {
+		return Timestamp(sign * InfiniteTimestamp), nil
+	}
 	us, ok := mulInt64(d.i, usPerDay)
 	if !ok {
 		return Null, outOfRange(catalog.Type{Kind: catalog.Timestamp}, FormatText(d, catalog.Type{Kind: catalog.Date}))

@@ -57,6 +57,9 @@ func firstRunes(s string, n int) string {
 
 // rounded gives a moment or time of day some digits behind the point of its second; halves go away from PostgreSQL's epoch.
 func rounded(d Datum, digits int) Datum {
+	if Infinity(d) != 0 {
+		return d
+	}
 	unit := int64(1)
 	for range 6 - digits {
 		unit *= 10

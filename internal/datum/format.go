@@ -43,10 +43,16 @@ func AppendText(dst []byte, d Datum, t catalog.Type) []byte {
 		return append(dst, d.s...)
 	case KindBytes:
 		return hex.AppendEncode(append(dst, `\x`...), []byte(d.s))
-	case KindTimestamp:
+	case KindTimestamp, KindDate:
+		switch sign := Infinity(d); {
+		case sign > 0:
+			return append(dst, "infinity"...)
+		case sign < 0:
+			return append(dst, "-infinity"...)
+		case d.kind == KindDate:
+			return appendDate(dst, d.i)
+		}
 		return appendTimestamp(dst, d.i, t.Kind == catalog.DateTime)
-	case KindDate:
-		return appendDate(dst, d.i)
 	case KindTime:
 		return appendClock(dst, d.i)
 	case KindUUID:

@@ -1,6 +1,7 @@
 package datum
 
 import (
+	"math"
 	"strconv"
 	"strings"
 
@@ -192,7 +193,8 @@ func (s *textScanner) zone() int64 {
 	return sign * minutes * 60 * 1_000_000
 }
 
-// parseTimestamp reads ISO 8601 text; a zone moves the result to UTC, no zone means UTC.
+// parseTimestamp reads ISO 8601 text; a zone moves the result to UTC, no zone means UTC. A
+// catalog.LocalTimestamp ignores the zone.
 func parseTimestamp(t catalog.Type, text string) (Datum, error) {
 	s := scanDate(text)
 	days := s.date()
@@ -206,11 +208,17 @@ func parseTimestamp(t catalog.Type, text string) (Datum, error) {
 	}
 	if s.bad || s.rest != "" {
 		if other, ok := spelledTime(text); ok {
+			if t == catalog.LocalTimestamp {
+				other.east, other.zone = 0, ""
+			}
 			if us, ok := other.timestamp(); ok {
 				return Timestamp(us), nil
 			}
 		}
-		return Null, badText(t, text)
+		return parseSpecial(t, text, Timestamp, InfiniteTimestamp)
+	}
+	if t == catalog.LocalTimestamp {
+		zone = 0
 	}
 	return Timestamp(days*usPerDay + ofDay - zone), nil
 }
@@ -230,9 +238,36 @@ func parseDate(t catalog.Type, text string) (Datum, error) {
 				return Date(us / usPerDay), nil
 			}
 		}
-		return Null, badText(t, text)
+		return parseSpecial(t, text, Date, InfiniteDate)
 	}
 	return Date(days), nil
+}
+
+// The values of 'infinity'. Those of '-infinity' are their negatives.
+const (
+	InfiniteTimestamp = math.MaxInt64
+	InfiniteDate      = math.MaxInt32
+)
+
+// Infinity is 1 or -1 for an infinite date or timestamp, and 0 for all other values.
+func Infinity(d Datum) int64 {
+	if size := max(d.i, -d.i); d.kind == KindTimestamp && size == InfiniteTimestamp || d.kind == KindDate && size == InfiniteDate {
+		return d.i / size
+	}
+	return 0
+}
+
+// parseSpecial reads the words that stand for a fixed date or timestamp.
+func parseSpecial(t catalog.Type, text string, value func(int64) Datum, infinite int64) (Datum, error) {
+	switch strings.ToLower(strings.TrimSpace(text)) {
+	case "epoch":
+		return value(0), nil
+	case "infinity":
+		return value(infinite), nil
+	case "-infinity":
+		return value(-infinite), nil
+	}
+	return Null, badText(t, text)
 }
 
 func parseTime(t catalog.Type, text string) (Datum, error) {

@@ -102,6 +102,11 @@ const (
 
 // ParseDecimal reads decimal text, e.g. -12.50 or 1.2e-3, keeping the digits after the point.
 func ParseDecimal(s string) (Datum, error) {
+	if whole, fraction, _ := strings.Cut(s, "."); len(s) < len(smallPow10) && strings.Trim(fraction, "0123456789") == "" {
+		if v, err := strconv.ParseInt(whole+fraction, 10, 64); err == nil {
+			return smallDecimal(v, uint8(len(fraction))), nil
+		}
+	}
 	return parseDecimal(catalog.Type{Kind: catalog.Decimal, Precision: decimalDigits, Scale: 10}, s)
 }
 

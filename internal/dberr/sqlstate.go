@@ -34,7 +34,7 @@ var statesOfTexts = []struct{ words, state string }{{"division by zero", "22012"
 	{"invalid input syntax for type ", "22P02"}, {"text is not valid JSON", "22P02"}, {"malformed array literal", "22P02"},
 	{"invalid input value for enum", "22P02"},
 	{"invalid SMALLINT: ", "22P02"}, {"invalid INT: ", "22P02"}, {"invalid BIGINT: ", "22P02"}, {"invalid FLOAT: ", "22P02"}, {"invalid DOUBLE: ", "22P02"}, {"invalid DECIMAL…: ", "22P02"},
-	{"invalid BOOLEAN: ", "22P02"}, {"invalid UUID: ", "22P02"}, {"invalid JSON: ", "22P02"}, {"invalid BYTES: ", "22P02"}, {"value too long for ", "22001"},
+	{"invalid NUMERIC: ", "22P02"}, {"invalid BOOLEAN: ", "22P02"}, {"invalid UUID: ", "22P02"}, {"invalid JSON: ", "22P02"}, {"invalid BYTES: ", "22P02"}, {"value too long for ", "22001"},
 	{"cannot take logarithm", "2201E"}, {"cannot take square root", "2201F"}, {"zero raised to a negative power", "2201F"}, {"negative substring length", "22011"},
 	{"interval out of range", "22008"}, {"single boolean result is expected", "22038"},
 	{"out of valid range, 0..", "2202E"}, {"number of elements to trim", "2202E"}, {"lower bound cannot equal upper bound", "2201G"}, {"count must be greater than zero", "2201G"}, {"must not contain NULLs", "22004"},

@@ -75,6 +75,9 @@ func appendBinary(dst []byte, d datum.Datum, t catalog.Type) []byte {
 	if send := datum.ConversionsOf(t.Kind).Send; send != nil {
 		return send(dst, d)
 	}
+	if t.Kind == catalog.NumericText {
+		return appendNumeric(dst, d, t)
+	}
 	switch t.Kind.Physical() {
 	case catalog.Array:
 		return appendBinaryArray(dst, d, t)
@@ -94,17 +97,28 @@ func appendBinary(dst []byte, d datum.Datum, t catalog.Type) []byte {
 	case catalog.Double:
 		return binary.BigEndian.AppendUint64(dst, math.Float64bits(d.AsFloat()))
 	case catalog.Timestamp, catalog.DateTime:
-		return binary.BigEndian.AppendUint64(dst, uint64(d.AsInt()-epochMicros))
+		return binary.BigEndian.AppendUint64(dst, uint64(sinceEpoch(d, epochMicros)))
 	case catalog.Date:
-		return binary.BigEndian.AppendUint32(dst, uint32(d.AsInt()-epochDays))
+		return binary.BigEndian.AppendUint32(dst, uint32(sinceEpoch(d, epochDays)))
 	case catalog.Bytes, catalog.UUID:
 		return append(dst, d.AsText()...)
 	case catalog.JSON:
-		return append(append(dst, JSONBVersion), d.AsText()...)
+		if t.ElemOID != uint16(catalog.OIDJSON) {
+			dst = append(dst, JSONBVersion)
+		}
+		return append(dst, d.AsText()...)
 	case catalog.Decimal:
 		return appendNumeric(dst, d, t)
 	}
 	return datum.AppendText(dst, d, t)
+}
+
+// sinceEpoch counts from PostgreSQL's epoch. The infinities are the greatest and the least integer.
+func sinceEpoch(d datum.Datum, epoch int64) int64 {
+	if sign := datum.Infinity(d); sign != 0 {
+		return d.AsInt() + min(sign, 0)
+	}
+	return d.AsInt() - epoch
 }
 
 // appendBinaryArray writes the dimensions, whether there are NULLs, the type of the elements, the bounds and the elements.

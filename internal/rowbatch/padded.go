@@ -80,6 +80,9 @@ func ShownType(f arrow.Field) catalog.Type {
 	if IsZoned(f) {
 		return t.WithElement(catalog.DateTime)
 	}
+	if t.Kind == catalog.JSON && PostgresOID(f) == catalog.OIDJSON {
+		t.ElemOID = uint16(catalog.OIDJSON)
+	}
 	if t.Elem == catalog.Text || t.Elem == catalog.JSON {
 		t.ElemOID = uint16(catalog.ElementOID(PostgresOID(f)))
 	}

@@ -1,7 +1,9 @@
 package rowbatch
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -45,4 +47,22 @@ func PostgresOID(f arrow.Field) uint32 {
 		return 0
 	}
 	return uint32(oid)
+}
+
+// fieldOIDsKey holds PostgreSQL's types of the fields of a record, separated by spaces.
+const fieldOIDsKey = "kalam.field_oids"
+
+// WithFieldOIDs adds the types of a record's fields, which its binary form needs.
+func WithFieldOIDs(f arrow.Field, oids []uint32) arrow.Field {
+	return withKey(f, fieldOIDsKey, strings.Trim(fmt.Sprint(oids), "[]"))
+}
+
+// FieldOIDs reads them. A type that cannot be read is 0.
+func FieldOIDs(f arrow.Field) (oids []uint32) {
+	list, _ := f.Metadata.GetValue(fieldOIDsKey)
+	for text := range strings.FieldsSeq(list) {
+		oid, _ := strconv.ParseUint(text, 10, 32)
+		oids = append(oids, uint32(oid))
+	}
+	return oids
 }

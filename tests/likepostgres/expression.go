@@ -7,7 +7,7 @@ import (
 
 // written is a value that becomes text or a part of a document. Quotients have other digits there, as docs/status.md says, so decimals are rounded.
 func (g *generator) written(k kind, depth int) string {
-	if k == numeric {
+	if k == numeric && !g.dialect {
 		return "round(" + g.expr(k, depth) + ", 4)"
 	}
 	return g.expr(k, depth)

@@ -70,10 +70,13 @@ type generator struct {
 	aliases int
 	// exact: what is made now must not depend on how many digits a quotient has; see quotient.
 	exact bool
+	// dialect says that the statements run in the PostgreSQL dialect.
+	dialect bool
+	tables  []table
 }
 
 func newGenerator(seed uint64) *generator {
-	return &generator{rng: rand.New(rand.NewPCG(seed, 15))}
+	return &generator{rng: rand.New(rand.NewPCG(seed, 15)), tables: tables}
 }
 
 // chance is true once in n times.
@@ -106,7 +109,7 @@ func (g *generator) exactly(f func() string) string {
 // quotient rounds a decimal that PostgreSQL calculates to other digits than we do, as docs/status.md says. Results may differ in their last digits, but
 // one more digit can turn a comparison, floor() or % round.
 func (g *generator) quotient(sql string) string {
-	if g.exact {
+	if g.exact && !g.dialect {
 		return "round(" + sql + ", 4)"
 	}
 	return sql

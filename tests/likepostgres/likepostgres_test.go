@@ -33,6 +33,7 @@ var (
 	statements = flag.Int("statements", 0, "compare so many random statements with a PostgreSQL that is installed here")
 	seed       = flag.Uint64("seed", 1, "the first seed")
 	engine     = flag.String("engine", "auto", "the value of query.engine: auto, rows or duckdb")
+	released   = flag.Bool("released", false, "compare the rows of the released dialect, instead of the rows and types of the PostgreSQL dialect")
 	show       = flag.Int("show", 40, "how many differences to show, one of each sort")
 )
 
@@ -54,10 +55,16 @@ func TestRandomStatements(t *testing.T) {
 	if *statements == 0 {
 		return
 	}
-	ours, theirs := &kalam{c: cluster.Start(t, cluster.Query(func(q *query.Config) { q.Engine = *engine }))}, startPostgres(t)
+	theirs, generate := startPostgres(t), newGenerator
+	var ours contender
+	if *released {
+		ours = &kalam{c: cluster.Start(t, cluster.Query(func(q *query.Config) { q.Engine = *engine }))}
+	} else {
+		ours, generate, theirs.exact = startDatabase(t, *engine), newDialectGenerator, true
+	}
 	found := &findings{seen: map[string]int{}, report: func(text string) { t.Error(text) }, note: func(text string) { t.Log(text) }}
 	for s := *seed; found.compared < *statements; s++ {
-		compareSeed(t, ours, theirs, s, found)
+		compareSeed(t, ours, theirs, s, generate(s), found)
 		if (s-*seed+1)%seedsOfReport == 0 {
 			t.Log(found)
 		}
@@ -67,7 +74,7 @@ func TestRandomStatements(t *testing.T) {
 
 // findings counts, and reports one difference of each sort as soon as it is found.
 type findings struct {
-	compared, rows, bothRefused, weRefused, theyRefused, wrong int
+	compared, rows, bothRefused, weRefused, theyRefused, ties, wrong int
 
 	seen map[string]int
 	// report fails the test, note does not.
@@ -75,8 +82,8 @@ type findings struct {
 }
 
 func (f *findings) String() string {
-	return fmt.Sprintf("%d statements: %d rows of answers equal, %d refused by both, %d only by us, %d only by PostgreSQL, %d differ", f.compared, f.rows,
-		f.bothRefused, f.weRefused, f.theyRefused, f.wrong)
+	return fmt.Sprintf("%d statements: %d rows of answers equal, %d refused by both, %d only by us, %d only by PostgreSQL, "+
+		"%d show another of equal numerics, %d differ", f.compared, f.rows, f.bothRefused, f.weRefused, f.theyRefused, f.ties, f.wrong)
 }
 
 func (f *findings) add(sort, text string) {
@@ -95,11 +102,10 @@ func (f *findings) refused(by answer, sort, text string) {
 	f.add(sort, text)
 }
 
-func compareSeed(t *testing.T, ours, theirs contender, seed uint64, found *findings) {
+func compareSeed(t *testing.T, ours, theirs contender, seed uint64, g *generator, found *findings) {
 	ours.fresh(t, seed)
 	theirs.fresh(t, seed)
-	g := newGenerator(seed)
-	for _, tab := range tables {
+	for _, tab := range g.tables {
 		fill := g.rows(tab, 3+g.rng.IntN(6))
 		if a, b := ours.run(t, fill), theirs.run(t, fill); a.refused+b.refused != "" {
 			t.Fatalf("seed %d: %s\n%v\n%v", seed, fill, a, b)
@@ -139,6 +145,8 @@ func compareOne(t *testing.T, ours, theirs contender, sql string, ordered bool, 
 		found.theyRefused++
 		found.refused(b, "accepted "+sortOf(b.refused), text)
 		return false
+	case !a.equal(b, ordered) && choosesAmongEqual.MatchString(sql) && a.withoutZeros().equal(b.withoutZeros(), ordered):
+		found.ties++
 	case !a.equal(b, ordered):
 		found.wrong++
 		found.add(fmt.Sprint("wrong ", found.wrong), text)
@@ -147,6 +155,22 @@ func compareOne(t *testing.T, ours, theirs contender, sql string, ordered bool, 
 		found.rows += len(a.rows)
 	}
 	return true
+}
+
+// choosesAmongEqual matches the statements in which the plan decides whether 1.0 or 1.00 is kept, or comes first.
+var choosesAmongEqual = regexp.MustCompile(`DISTINCT [^F]|UNION [^A]|EXCEPT|INTERSECT|ORDER BY|min\(|max\(`)
+
+var endingZeros = regexp.MustCompile(`\.0+\b|(\.\d*[1-9])0+\b`)
+
+func (a answer) withoutZeros() (out answer) {
+	for _, row := range a.rows {
+		row = slices.Clone(row)
+		for i := range row {
+			row[i] = endingZeros.ReplaceAllString(row[i], "$1")
+		}
+		out.rows = append(out.rows, row)
+	}
+	return out
 }
 
 var particular = regexp.MustCompile(`"[^"]*"|'[^']*'|\d+`)
@@ -165,18 +189,23 @@ type kalam struct {
 func (k *kalam) fresh(t *testing.T, seed uint64) {
 	k.admin = true
 	defer func() { k.admin = false }()
-	sort := []string{"USER ", "SHARED "}[seed%2]
-	sql := "DROP NAMESPACE IF EXISTS app CASCADE; CREATE NAMESPACE app"
-	for _, tab := range tables {
-		sql += "; " + tab.definition(sort)
+	if a := k.run(t, "DROP NAMESPACE IF EXISTS app CASCADE; CREATE NAMESPACE app; "+schemaOf(seed, tables)); a.refused != "" {
+		t.Fatal(a)
 	}
+}
+
+// schemaOf is the DDL for the tables of a seed.
+func schemaOf(seed uint64, tables []table) string {
+	var definitions []string
+	for _, tab := range tables {
+		definitions = append(definitions, tab.definition([]string{"USER ", "SHARED "}[seed%2]))
+	}
+	sql := strings.Join(definitions, "; ")
 	if seed%4 >= 2 { // the optimizer then chooses other plans
 		sql += `; CREATE INDEX ON msg (room, id); CREATE INDEX ON msg (author DESC, tokens); CREATE INDEX ON msg (cost); CREATE INDEX ON msg (sent_at);
 			CREATE INDEX ON room (last_author); CREATE INDEX ON room ("maxSize" NULLS FIRST); CREATE INDEX ON "Order" ("end")`
 	}
-	if a := k.run(t, sql); a.refused != "" {
-		t.Fatal(sql, a)
-	}
+	return sql
 }
 
 func (k *kalam) run(t *testing.T, sql string) answer {
@@ -236,7 +265,11 @@ func cell(d datum.Datum, of catalog.Type) string {
 }
 
 // postgres is a server of PostgreSQL.
-type postgres struct{ conn *pgx.Conn }
+type postgres struct {
+	conn *pgx.Conn
+	// exact keeps the text of values, and puts the types of the columns into a first row.
+	exact bool
+}
 
 func startPostgres(t *testing.T) *postgres {
 	t.Helper()
@@ -246,7 +279,7 @@ func startPostgres(t *testing.T) *postgres {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	server, err := pgserver.Start(ctx, filepath.Join(dir, "server"), "fsync=off", "jit=off")
+	server, err := pgserver.Start(ctx, filepath.Join(dir, "server"), "fsync=off", "jit=off", "timezone=UTC")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,12 +295,12 @@ func startPostgres(t *testing.T) *postgres {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &postgres{conn}
+	return &postgres{conn: conn}
 }
 
 func (p *postgres) fresh(t *testing.T, _ uint64) {
 	sql := "DROP SCHEMA IF EXISTS app CASCADE; CREATE SCHEMA app; SET search_path = app; SET timezone = 'UTC'; SET statement_timeout = '20s'"
-	for _, tab := range tables {
+	for _, tab := range append(slices.Clone(tables), ledger) {
 		sql += "; " + tab.definition("")
 	}
 	if a := p.run(t, sql); a.refused != "" {
@@ -278,7 +311,14 @@ func (p *postgres) fresh(t *testing.T, _ uint64) {
 func (p *postgres) run(t *testing.T, sql string) answer {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	results, err := p.conn.PgConn().Exec(ctx, sql).ReadAll()
+	var fields []pgconn.FieldDescription // which ReadAll leaves out of a result without rows
+	var last *pgconn.Result
+	results := p.conn.PgConn().Exec(ctx, sql)
+	for results.NextResult() {
+		fields = slices.Clone(results.ResultReader().FieldDescriptions())
+		last = results.ResultReader().Read()
+	}
+	err := results.Close()
 	var refusal *pgconn.PgError
 	if errors.As(err, &refusal) {
 		return answer{refused: refusal.Message, code: refusal.Code}
@@ -286,13 +326,24 @@ func (p *postgres) run(t *testing.T, sql string) answer {
 	if err != nil {
 		t.Fatal(sql, err)
 	}
-	last := results[len(results)-1]
 	a := answer{}
+	if p.exact {
+		first := []string{last.CommandTag.String()}
+		for _, f := range fields {
+			first = append(first, fmt.Sprintf("%s %d", f.Name, f.DataTypeOID))
+		}
+		a.rows = append(a.rows, first)
+	}
 	for _, values := range last.Rows {
 		row := make([]string, len(values))
 		for i, v := range values {
-			if row[i] = nullCell; v != nil {
-				row[i] = normal(kindOf(last.FieldDescriptions[i].DataTypeOID), string(v))
+			switch oid := fields[i].DataTypeOID; {
+			case v == nil:
+				row[i] = nullCell
+			case p.exact:
+				row[i] = exactCell(oid, v)
+			default:
+				row[i] = normal(kindOf(oid), string(v))
 			}
 		}
 		a.rows = append(a.rows, row)

@@ -7,7 +7,7 @@ import (
 
 // subqueryCondition is EXISTS, IN or a comparison with a subquery that names columns around it.
 func (g *generator) subqueryCondition(depth int) string {
-	t, alias := pick(g, tables...), g.alias()
+	t, alias := pick(g, g.tables...), g.alias()
 	k := pick(g, integer, text)
 	outer := g.expr(k, depth-1)
 	inner, where := "", ""
@@ -66,7 +66,7 @@ func (g *generator) shape() shape {
 
 // from is a FROM clause and the columns that it brings.
 func (g *generator) from(depth int) (string, []column) {
-	t, alias := pick(g, tables...), g.alias()
+	t, alias := pick(g, g.tables...), g.alias()
 	clause, columns := t.name+" "+alias, t.as(alias)
 	if g.chance(5) {
 		s := g.shape()
@@ -79,7 +79,7 @@ func (g *generator) from(depth int) (string, []column) {
 	if g.chance(2) {
 		return clause, columns
 	}
-	u, second := pick(g, tables...), g.alias()
+	u, second := pick(g, g.tables...), g.alias()
 	columns = append(columns, u.as(second)...)
 	join, on := pick(g, "JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN", "CROSS JOIN"), ""
 	if join != "CROSS JOIN" {
@@ -158,7 +158,9 @@ func (g *generator) grouped(s shape, list []string, depth int) string {
 
 // statement is a SELECT. When it is ordered, then by all columns, so that the order of its rows is one.
 func (g *generator) statement(depth int) (sql string, ordered bool) {
-	g.aliases = 0
+	if g.aliases = 0; g.dialect && g.chance(4) {
+		return g.typed(depth), false
+	}
 	s := g.shape()
 	sql = g.query(s, depth)
 	if strings.HasPrefix(sql, "(") || g.chance(3) {
@@ -181,7 +183,7 @@ func (g *generator) statement(depth int) (sql string, ordered bool) {
 // change is an UPDATE, DELETE or INSERT of a table.
 func (g *generator) change(depth int) (string, table) {
 	g.aliases = 0
-	t := pick(g, tables...)
+	t := pick(g, g.tables...)
 	sql := ""
 	plain := make([]column, len(t.columns))
 	for i, c := range t.columns {

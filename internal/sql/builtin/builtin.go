@@ -77,6 +77,9 @@ type Function struct {
 	// EngineOf replaces Engine when the call depends on modifiers or constants. It returns "" if there is no equal call.
 	EngineOf func(args []Argument, result types.Type) string
 
+	// Postgres is set by RegisterPostgres. ReleasedOnly hides the declaration in the PostgreSQL dialect.
+	Postgres, ReleasedOnly bool
+
 	signature string
 }
 
@@ -110,8 +113,9 @@ func (f *Function) EngineCall(args []Argument, result types.Type) string {
 func (f *Function) Signature() string { return f.signature }
 
 var (
-	byName      = map[string][]*Function{}
-	bySignature = map[string]*Function{}
+	byName         = map[string][]*Function{}
+	postgresByName = map[string][]*Function{}
+	bySignature    = map[string]*Function{}
 )
 
 // Register adds declarations. Call it from init only.
@@ -123,6 +127,27 @@ func Register(functions ...Function) {
 			byName[name] = append(byName[name], f)
 		}
 	}
+}
+
+// RegisterPostgres adds declarations that only the PostgreSQL dialect has. There each takes the place of a declaration
+// with the same arguments. Call it from init only.
+func RegisterPostgres(functions ...Function) {
+	for i := range functions {
+		f := &functions[i]
+		f.Postgres = true
+		index(f, "postgres."+f.Name)
+		for _, name := range append([]string{f.Name}, f.Aliases...) {
+			postgresByName[name] = append(postgresByName[name], f)
+		}
+	}
+}
+
+// NamedInPostgres is Named for the PostgreSQL dialect.
+func NamedInPostgres(name string) []*Function {
+	own := postgresByName[name]
+	return slices.Concat(own, slices.DeleteFunc(slices.Clone(byName[name]), func(f *Function) bool {
+		return f.ReleasedOnly || slices.ContainsFunc(own, func(other *Function) bool { return slices.EqualFunc(f.Args, other.Args, types.Type.Is) })
+	}))
 }
 
 func index(f *Function, name string) {

@@ -86,7 +86,7 @@ func (x *Execution) Next() (row []datum.Datum, ok bool, err error) {
 	size := 0
 	for i, f := range x.output {
 		d, err := f()
-		if err == nil && d.Kind() == datum.KindList {
+		if err == nil && d.Kind() == datum.KindList && x.converted[i] != nil {
 			err = x.result.Reserve(x.converted[i].JSONBytes(d))
 		}
 		if err == nil && x.converted[i] != nil {

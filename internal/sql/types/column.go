@@ -32,6 +32,8 @@ func OfColumn(c *catalog.Column) Type {
 		t.DateTime = true
 	case catalog.Decimal:
 		t = NumericOf(c.Type.Precision, c.Type.Scale)
+	case catalog.NumericText:
+		t = Text
 	case catalog.Embedding:
 		t = Vector
 		t.Length = uint32(c.Type.Dimension)
@@ -41,12 +43,25 @@ func OfColumn(c *catalog.Column) Type {
 	return t
 }
 
+// Declared is the type of a column in SQL. It differs from OfColumn where values are stored in their text form.
+func Declared(c *catalog.Column) Type {
+	switch {
+	case c.Type.Kind == catalog.NumericText:
+		return Numeric
+	case c.Type.Elem == catalog.NumericText:
+		return ArrayOf(Numeric).NativeIf(true)
+	}
+	return OfColumn(c)
+}
+
 // valueType is the column type whose text form and range are those of t.
 func (t Type) valueType() catalog.Type {
 	out := catalog.Type{Kind: t.Definition().Column, Enum: t.Enum}
 	switch out.Kind {
 	case catalog.Decimal:
-		out.Precision, out.Scale = t.Precision, t.Scale
+		if out.Precision, out.Scale = t.Precision, t.Scale; t.Precision == 0 {
+			out.Kind = catalog.NumericText
+		}
 	case catalog.Embedding:
 		out.Dimension = uint16(t.Length)
 	case catalog.Timestamp:
@@ -77,8 +92,12 @@ func (t Type) ResultColumn(name string) catalog.Column {
 		c.Type.Kind, c.PostgresOID = catalog.BigInt, def.OID
 	case t.Is(TimestampTZ) && !t.DateTime:
 		c.Type.Kind, c.WithTimeZone = catalog.Timestamp, true
-	case t.Is(Text) && t.Padded:
-		c.Modifier = catalog.Modifier{Length: t.Length, Padded: true}
+	case t.Is(Text) && (t.Padded || t.Native):
+		c.Modifier = catalog.Modifier{Length: t.Length, Padded: t.Padded}
+	case t.Is(JSON) && t.Native:
+		c.PostgresOID = def.OID
+	case t.Is(Record) && t.Native:
+		c.Type.Kind, c.PostgresOID = catalog.Text, def.OID
 	case t.IsArray():
 		c.PostgresOID = resultArrayOID(t)
 	case def.Column == 0 && !t.Is(Unknown):
@@ -104,6 +123,8 @@ func (t Type) ResultValue(d datum.Datum) (datum.Datum, error) {
 		return datum.MapList(d, t.Elem.ResultValue)
 	case t.IsArray():
 		return datum.Text(string(t.AppendResultJSON(nil, d))), nil
+	case t.HasOwnScales() || t.Is(Record) && t.Native:
+		return datum.Text(string(t.Format(nil, d))), nil
 	case d.Kind() == datum.KindList:
 		return datum.Text(string(t.AppendJSON(nil, d))), nil
 	case d.Kind() == datum.KindDecimal:
@@ -123,4 +144,15 @@ func (t Type) StoredInOrder() bool {
 		return !t.Elem.IsArray() && !t.Elem.Is(Numeric) && t.Elem.StoredInOrder()
 	}
 	return t.valueType().Ordered()
+}
+
+// FieldOIDs are PostgreSQL's types of the fields of a record.
+func (t Type) FieldOIDs() []uint32 {
+	oids := make([]uint32, len(t.Fields))
+	for i, f := range t.Fields {
+		if oids[i] = f.Type.Base().Definition().OID; f.Type.IsArray() {
+			oids[i] = catalog.ArrayOID(oids[i])
+		}
+	}
+	return oids
 }

@@ -1,7 +1,6 @@
 package types
 
 import (
-	"math"
 	"regexp"
 	"strings"
 
@@ -10,36 +9,33 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
 
-// The values of 'infinity'. Those of '-infinity' are their negatives.
-const (
-	InfiniteTimestamp = math.MaxInt64
-	InfiniteDate      = math.MaxInt32
-)
-
 // The date and time types. The session time zone is always UTC, so both timestamp types hold the same values.
 var (
 	Date = define(Definition{
 		ID: "date", Name: "date", OID: catalog.OIDDate, Category: CategoryDateTime, Kind: datum.KindDate, Column: catalog.Date,
-		Parse: parseWithSpecials(catalog.Date, datum.Date, InfiniteDate),
+		Parse: parseFields,
 	})
 	Time = define(Definition{
 		ID: "time", Name: "time without time zone", OID: catalog.OIDTime, Category: CategoryDateTime,
 		Kind: datum.KindTime, Column: catalog.Time, Modify: modifyFraction, Fit: fitFraction(catalog.Time),
-		Parse: func(_ Type, text string) (datum.Datum, error) { return parseFields(catalog.Time, text) },
+		Parse: parseFields,
 	})
 	Timestamp = define(Definition{
 		ID: "timestamp", Name: "timestamp without time zone", OID: catalog.OIDTimestamp, Category: CategoryDateTime,
 		Kind: datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
-		Parse: parseWithSpecials(catalog.Timestamp, datum.Timestamp, InfiniteTimestamp), AppendJSON: appendTimestampJSON,
+		Parse: parseFields, AppendJSON: appendTimestampJSON,
 	})
 	TimestampTZ = define(Definition{
 		ID: "timestamptz", Name: "timestamp with time zone", Spellings: []string{"datetime"}, OID: catalog.OIDTimestampTZ,
 		Category: CategoryDateTime, Preferred: true,
 		Merge: func(a, b Type) Modifier { return Modifier{DateTime: a.DateTime || b.DateTime} },
 		Kind:  datum.KindTimestamp, Column: catalog.Timestamp, Modify: modifyFraction, Fit: fitFraction(catalog.Timestamp),
-		Parse: parseWithSpecials(catalog.Timestamp, datum.Timestamp, InfiniteTimestamp), AppendJSON: appendTimestampJSON,
+		Parse: parseFields, AppendJSON: appendTimestampJSON,
 	})
 )
+
+// LocalTimestamp reads a text as the PostgreSQL dialect does: see Modifier.IgnoresOffset.
+var LocalTimestamp = Type{ID: Timestamp.ID, Modifier: Modifier{IgnoresOffset: true}}
 
 // timeTextMax bounds the text of a date, time or interval, because their parsers split it into words first.
 const timeTextMax = 1024
@@ -55,11 +51,16 @@ func checkTimeText(typeName, text string) error {
 var isoFields = regexp.MustCompile(`^(?:\d{4}-\d\d?-\d\d?(?:[ T]|$))?(?:\d\d?:\d\d(?::\d\d(?:\.\d{1,9})?)?)?$`)
 
 // parseFields tells a field that is out of range, as in February 30, from a text of the wrong shape.
-func parseFields(kind catalog.TypeKind, text string) (datum.Datum, error) {
+func parseFields(t Type, text string) (datum.Datum, error) {
+	kind := t.Definition().Column
+	column := catalog.Type{Kind: kind}
+	if t.IgnoresOffset {
+		column = catalog.LocalTimestamp
+	}
 	if err := checkTimeText(kind.Name(), text); err != nil {
 		return datum.Null, err
 	}
-	d, err := datum.ParseText(catalog.Type{Kind: kind}, text)
+	d, err := datum.ParseText(column, text)
 	needed := "-"
 	if kind == catalog.Time {
 		needed = ":"
@@ -68,20 +69,6 @@ func parseFields(kind catalog.TypeKind, text string) (datum.Datum, error) {
 		err = dberr.New(dberr.ValueOutOfRange, "date/time field value out of range: %q", text)
 	}
 	return d, err
-}
-
-// parseWithSpecials also reads the words that stand for a fixed date or timestamp.
-func parseWithSpecials(kind catalog.TypeKind, value func(int64) datum.Datum, infinite int64) func(Type, string) (datum.Datum, error) {
-	specials := map[string]int64{"epoch": 0, "infinity": infinite, "-infinity": -infinite}
-	return func(_ Type, text string) (datum.Datum, error) {
-		d, err := parseFields(kind, text)
-		if err != nil {
-			if n, ok := specials[strings.ToLower(strings.TrimSpace(text))]; ok {
-				return value(n), nil
-			}
-		}
-		return d, err
-	}
 }
 
 func modifyFraction(t Type, params []int) (Type, error) {
@@ -95,7 +82,7 @@ func modifyFraction(t Type, params []int) (Type, error) {
 
 func fitFraction(kind catalog.TypeKind) func(Type, datum.Datum) (datum.Datum, error) {
 	return func(t Type, d datum.Datum) (datum.Datum, error) {
-		if t.Fraction == 0 || d.AsInt() == InfiniteTimestamp || d.AsInt() == -InfiniteTimestamp {
+		if t.Fraction == 0 {
 			return d, nil
 		}
 		return datum.Assign(d, &catalog.Column{Type: catalog.Type{Kind: kind}, Modifier: catalog.Modifier{Fraction: t.Fraction}})

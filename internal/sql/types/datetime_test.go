@@ -16,7 +16,7 @@ func TestDateAndTimeInput(t *testing.T) {
 	}{
 		{"timestamp", []int{2}, "2024-01-02 03:04:05.675", "2024-01-02 03:04:05.68"},
 		{"timestamptz", []int{0}, " Epoch", "1970-01-01 00:00:00+00"},
-		{"timestamp", []int{0}, "infinity", "294247-01-10 04:00:54.775807"},
+		{"timestamp", []int{0}, "infinity", "infinity"},
 		{"time", []int{0}, "07:08:09.5", "07:08:10"},
 		{"date", nil, "2023-02-29", "22008"},
 		{"time", nil, "25:00", "22008"},

@@ -26,7 +26,7 @@ func init() {
 		Parse: parseArray, Format: formatArray, Fit: fitList,
 	})
 	define(Definition{
-		ID: recordID, Name: "record", OID: 2249, Category: CategoryPseudo, Kind: datum.KindList, Column: catalog.JSON,
+		ID: recordID, Name: "record", OID: catalog.OIDRecord, Category: CategoryPseudo, Kind: datum.KindList, Column: catalog.JSON,
 		Compare: listComparator, AppendKey: appendListKey, AppendJSON: appendListJSON,
 		Parse: parseRecord, Format: formatRecord, Fit: fitList,
 	})

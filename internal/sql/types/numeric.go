@@ -7,8 +7,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 )
 
-// Numeric is a decimal number of any precision and scale, as function declarations name it. The type of an
-// expression always has both: see NumericOf.
+// Numeric is a decimal number whose values each have their own scale. As an argument of a declaration it accepts every
+// numeric. In the released dialect, the type of a computed value always has a precision and a scale: see NumericOf.
 var Numeric = define(Definition{
 	ID: "numeric", Name: "numeric", Spellings: []string{"decimal"}, OID: catalog.OIDNumeric, Category: CategoryNumeric,
 	Kind: datum.KindDecimal, Column: catalog.Decimal,
@@ -29,6 +29,9 @@ var Numeric = define(Definition{
 		return datum.Rounded(d, catalog.Type{Kind: catalog.Decimal, Precision: t.Precision, Scale: t.Scale})
 	},
 	Merge: func(a, b Type) Modifier {
+		if a.Precision == 0 || b.Precision == 0 {
+			return Modifier{}
+		}
 		scale := max(a.Scale, b.Scale)
 		return Modifier{Precision: min(max(a.Precision-a.Scale, b.Precision-b.Scale)+scale, PrecisionMax), Scale: scale}
 	},
@@ -44,6 +47,9 @@ func NumericOf(precision, scale uint8) Type {
 
 // DefaultNumeric is NUMERIC without a precision. Quotients have this type. Its text form has no trailing zeros.
 var DefaultNumeric = NumericOf(catalog.Numeric.Precision, catalog.Numeric.Scale)
+
+// HasOwnScales reports whether t is a numeric without a fixed scale.
+func (t Type) HasOwnScales() bool { return t.ID == "numeric" && t.Precision == 0 }
 
 // NumericOfConstant is the type of a decimal literal. The zero before the point of 0.5 counts as a digit.
 func NumericOfConstant(d datum.Datum) Type {

@@ -28,6 +28,12 @@ var Text = define(Definition{
 	Fit: fitText,
 })
 
+// Varchar is varchar without a length.
+var Varchar = Type{ID: Text.ID, Modifier: Modifier{Length: catalog.LengthMax}}
+
+// IsVarchar reports whether t is a varchar of any length.
+func (t Type) IsVarchar() bool { return t.ID == "text" && t.Length > 0 && !t.Padded }
+
 func fitText(t Type, d datum.Datum) (datum.Datum, error) {
 	s := d.AsText()
 	if t.Length > 0 && len(s) > int(t.Length) {

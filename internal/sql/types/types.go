@@ -36,7 +36,7 @@ type Field struct {
 
 // Modifier narrows a type, or says how released protocols carry it. It plays no part in the choice of a function.
 type Modifier struct {
-	// Precision and Scale are those of a numeric. Precision is zero where a declaration accepts any numeric.
+	// Precision and Scale are those of a numeric. Precision is zero where each value has its own scale.
 	Precision uint8 `json:"precision,omitempty"`
 	Scale     uint8 `json:"scale,omitempty"`
 	// Length is the n of varchar(n), char(n) and vector(n). Padded marks char(n).
@@ -56,8 +56,10 @@ type Modifier struct {
 	CatalogOID uint32 `json:"catalog_oid,omitempty"`
 	// DateTime marks a timestamptz that was declared as DATETIME, which has its own name and Arrow type.
 	DateTime bool `json:"datetime,omitempty"`
-	// Native marks an array that is a column or is computed from one. Results carry it as an array. They carry other
-	// arrays as JSON text, as released versions do.
+	// IgnoresOffset marks a timestamp without time zone that drops the offset of a text. Otherwise it moves to UTC.
+	IgnoresOffset bool `json:"ignores_offset,omitempty"`
+	// Native marks an array, a record, a json or a varchar that results carry with PostgreSQL's type. Released versions
+	// carry the first three as jsonb and the last as text. An array that is computed from a column is always Native.
 	Native bool `json:"native,omitempty"`
 }
 

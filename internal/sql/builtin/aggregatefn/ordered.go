@@ -24,7 +24,11 @@ var continuous = []struct{ argument, result types.Type }{
 
 func init() {
 	for _, t := range continuous {
-		builtin.Register(percentiles("percentile_cont", t.argument, t.result, interpolated)...)
+		for _, f := range percentiles("percentile_cont", t.argument, t.result, interpolated) {
+			// PostgreSQL converts these to a double precision or an interval.
+			f.ReleasedOnly = t.argument.Is(types.Float4) || t.argument.Is(types.Numeric) || t.argument.Is(types.Time)
+			builtin.Register(f)
+		}
 	}
 	builtin.Register(percentiles("percentile_cont", types.Interval, types.Interval, interpolated)...)
 	builtin.Register(percentiles("percentile_disc", types.AnyElement, types.AnyElement, discrete)...)

@@ -8,6 +8,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/numeric"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
@@ -28,20 +29,27 @@ func init() {
 	for _, t := range builtin.Args(types.Float4, types.Float8) {
 		builtin.Register(overFloats("sum", t, false), overFloats("avg", t, true))
 	}
+	meanTime := overIntegers("avg", types.Time, types.Time, "", meanAs(datum.Time, 1))
+	meanTime.ReleasedOnly = true // PostgreSQL averages times as intervals
 	builtin.Register(
 		overIntegers("sum", types.Int8, wholeNumeric, "sum($1)", func(s *integerSum) (datum.Datum, error) { return s.decimal(), nil }),
 		overIntegers("avg", types.Date, types.Timestamp, "", meanAs(datum.Timestamp, microsecondsPerDay)),
-		overIntegers("avg", types.Time, types.Time, "", meanAs(datum.Time, 1)),
+		meanTime,
 		builtin.Function{
 			Name: "sum", Args: builtin.Args(types.Numeric), Result: types.Numeric, Engine: "sum($1)",
 			ResultOf: func(args []builtin.Argument) (types.Type, error) {
+				if args[0].Type.HasOwnScales() {
+					return types.Numeric, nil
+				}
 				return types.NumericOf(types.PrecisionMax, args[0].Type.AsNumeric().Scale), nil
 			},
-			Aggregate: func(*builtin.Call) builtin.Accumulator { return &decimalSum{} },
+			Aggregate: func(c *builtin.Call) builtin.Accumulator { return &decimalSum{ownScales: c.Result.HasOwnScales()} },
 		},
 		builtin.Function{
 			Name: "avg", Args: builtin.Args(types.Numeric), Result: types.DefaultNumeric,
-			Aggregate: func(*builtin.Call) builtin.Accumulator { return &decimalSum{average: true} },
+			Aggregate: func(c *builtin.Call) builtin.Accumulator {
+				return &decimalSum{average: true, ownScales: c.Result.HasOwnScales()}
+			},
 		},
 	)
 }
@@ -110,9 +118,9 @@ func meanAs(of func(microseconds int64) datum.Datum, unit int64) func(*integerSu
 }
 
 type decimalSum struct {
-	sum     datum.Datum
-	count   int64
-	average bool
+	sum                datum.Datum
+	count              int64
+	average, ownScales bool
 }
 
 func (s *decimalSum) Add(args []datum.Datum) (err error) {
@@ -120,15 +128,22 @@ func (s *decimalSum) Add(args []datum.Datum) (err error) {
 		s.sum = args[0]
 		return nil
 	}
-	s.sum, err = datum.Sum(s.sum, args[0])
+	if s.ownScales {
+		s.sum, err = numeric.Add(s.sum, args[0])
+	} else {
+		s.sum, err = datum.Sum(s.sum, args[0])
+	}
 	return err
 }
 
 func (s *decimalSum) Result() (datum.Datum, error) {
-	if s.average && s.count > 0 {
-		return datum.Quotient(s.sum, datum.Int(s.count))
+	switch {
+	case !s.average || s.count == 0:
+		return s.sum, nil
+	case s.ownScales:
+		return numeric.Divide(s.sum, datum.Int(s.count))
 	}
-	return s.sum, nil
+	return datum.Quotient(s.sum, datum.Int(s.count))
 }
 
 // overFloats declares sum or avg of floats. Their last digits depend on the order of the rows, in every engine.

@@ -9,6 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
+	"github.com/kalamdb/kalamdb-go/internal/sql/numeric"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
@@ -67,10 +68,28 @@ func (op Operator) declare(a, b types.Type) builtin.Function {
 		}
 	default:
 		f.Eval = func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+			if c.Result.HasOwnScales() {
+				return op.numerics(args[0], args[1])
+			}
 			return op.Decimals(args[0], args[1], c.Result.Scale)
 		}
 	}
 	return f
+}
+
+// numerics is Decimals for a result whose scale depends on the values.
+func (op Operator) numerics(x, y datum.Datum) (datum.Datum, error) {
+	switch op {
+	case '+':
+		return numeric.Add(x, y)
+	case '-':
+		return numeric.Add(x, datum.Negated(y))
+	case '*':
+		return numeric.Multiply(x, y)
+	case '/':
+		return numeric.Divide(x, y)
+	}
+	return datum.Remainder(x, y)
 }
 
 func (op Operator) divides() bool { return op == '/' || op == '%' || op == wholeDivision }

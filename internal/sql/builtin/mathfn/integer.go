@@ -20,13 +20,21 @@ const factorialMax = 33
 func init() {
 	for _, a := range integers {
 		for _, b := range integers {
-			builtin.Register(
+			for _, f := range []builtin.Function{
 				bitOperator("&", a, b, "($1 & $2)", func(x, y int64, _ uint) int64 { return x & y }),
 				bitOperator("|", a, b, "($1 | $2)", func(x, y int64, _ uint) int64 { return x | y }),
 				bitOperator("#", a, b, "xor($1, $2)", func(x, y int64, _ uint) int64 { return x ^ y }),
 				bitOperator("<<", a, b, "", shiftLeft),
 				bitOperator(">>", a, b, "", func(x, y int64, width uint) int64 { return x >> shiftCount(y, width) }),
-			)
+			} {
+				builtin.Register(f)
+				if f.ResultOf = nil; f.Engine == "" { // In PostgreSQL a shift has the type of its left operand.
+					f.Result = a
+				}
+				if !a.Is(b) {
+					builtin.RegisterPostgres(f)
+				}
+			}
 		}
 		builtin.Register(builtin.Function{
 			Name: "~", Args: builtin.Args(a), Result: a, ResultOf: likeFirstArgument, Engine: "(~ $1)",

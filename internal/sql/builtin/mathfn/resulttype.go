@@ -31,6 +31,8 @@ func (op Operator) resultType(a, b types.Type) types.Type {
 		return types.ExactInt8
 	case a.IsInteger() && b.IsInteger() && !exact:
 		return widerInteger(a, b)
+	case (a.HasOwnScales() || b.HasOwnScales()) && op != wholeDivision:
+		return types.Numeric
 	}
 	return op.decimalType(a.AsNumeric(), b.AsNumeric())
 }

@@ -26,5 +26,5 @@ func toNumber(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Null, err
 	}
-	return types.DefaultNumeric.Fit(d)
+	return c.Result.Fit(d)
 }

@@ -46,7 +46,7 @@ func Shift(at, by datum.Datum, sign int64) (datum.Datum, error) {
 	if at.Kind() == datum.KindTime {
 		return timeOfDay(at.AsInt() + us%usPerDay*sign), nil
 	}
-	if infinity(at) != 0 {
+	if datum.Infinity(at) != 0 {
 		return at, nil
 	}
 	day, ofDay := datum.SplitTimestamp(at.AsInt())
@@ -74,14 +74,14 @@ func dateAndTime(day, at datum.Datum) (datum.Datum, error) {
 
 // AddDays adds a number of days to a date, or subtracts it if sign is -1.
 func AddDays(day, n datum.Datum, sign int64) (datum.Datum, error) {
-	if infinity(day) != 0 {
+	if datum.Infinity(day) != 0 {
 		return day, nil
 	}
 	return exact(day.AsInt()).plus(exact(n.AsInt()).times(sign)).date()
 }
 
 func checkFinite(a, b datum.Datum) error {
-	if infinity(a) != 0 || infinity(b) != 0 {
+	if datum.Infinity(a) != 0 || datum.Infinity(b) != 0 {
 		return dberr.New(dberr.ValueOutOfRange, "cannot subtract infinite %ss", a.Kind()).With(dberr.FieldState, "22008")
 	}
 	return nil

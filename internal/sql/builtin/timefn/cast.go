@@ -5,7 +5,6 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
-	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 )
 
 // This file converts between the date and time types, and declares the functions of the current time.
@@ -47,21 +46,21 @@ func ofNow(cast body) body {
 }
 
 func dateToTimestamp(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-	if sign := infinity(args[0]); sign != 0 {
-		return datum.Timestamp(sign * types.InfiniteTimestamp), nil
+	if sign := datum.Infinity(args[0]); sign != 0 {
+		return datum.Timestamp(sign * datum.InfiniteTimestamp), nil
 	}
 	return exact(args[0].AsInt()).times(usPerDay).timestamp()
 }
 
 func timestampToDate(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-	if sign := infinity(args[0]); sign != 0 {
-		return datum.Date(sign * types.InfiniteDate), nil
+	if sign := datum.Infinity(args[0]); sign != 0 {
+		return datum.Date(sign * datum.InfiniteDate), nil
 	}
 	return datum.Date(floorDiv(args[0].AsInt(), usPerDay)), nil
 }
 
 func timestampToTime(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-	if infinity(args[0]) != 0 {
+	if datum.Infinity(args[0]) != 0 {
 		return datum.Null, nil
 	}
 	return timeOfDay(args[0].AsInt()), nil

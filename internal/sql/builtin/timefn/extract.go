@@ -93,7 +93,7 @@ func unsupportedUnit(name datum.Datum, t types.Type) error {
 // Extract reads the field as an integer, or as a float if it has a fraction. ok is false if the type has no such field.
 // An infinite value has no fields but its epoch.
 func (f *Field) Extract(d datum.Datum) (value datum.Datum, ok bool) {
-	switch sign := infinity(d); {
+	switch sign := datum.Infinity(d); {
 	case sign != 0 && f == fieldEpoch:
 		return datum.Float(math.Inf(int(sign))), true
 	case sign != 0:
@@ -126,7 +126,7 @@ func shorthand(name string) body {
 
 func ofCalendar(f func(c civil) datum.Datum) body {
 	return func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-		if infinity(args[0]) != 0 {
+		if datum.Infinity(args[0]) != 0 {
 			return datum.Null, nil
 		}
 		return f(civilOf(args[0])), nil
@@ -134,14 +134,14 @@ func ofCalendar(f func(c civil) datum.Datum) body {
 }
 
 func isFinite(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-	return datum.Bool(infinity(args[0]) == 0), nil
+	return datum.Bool(datum.Infinity(args[0]) == 0), nil
 }
 
 // sinceEpoch counts units of so many microseconds. In an interval every month has 30 days.
 func sinceEpoch(unit int64) body {
 	return func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 		d := args[0]
-		if infinity(d) != 0 {
+		if datum.Infinity(d) != 0 {
 			return datum.Null, nil
 		}
 		n := exact(d.AsInt() / unit)
@@ -164,7 +164,7 @@ func sinceEpoch(unit int64) body {
 func dateDiff(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	f, err := FieldNamed(args[0].AsText())
 	from, to := args[1], args[2]
-	if err != nil || infinity(from) != 0 || infinity(to) != 0 {
+	if err != nil || datum.Infinity(from) != 0 || datum.Infinity(to) != 0 {
 		return datum.Null, err
 	}
 	var a, b civil

@@ -102,7 +102,7 @@ const epoch2000 = 946_684_800
 func fromEpochSeconds(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	seconds := args[0].AsFloat()
 	if math.IsInf(seconds, 0) {
-		return datum.Timestamp(int64(math.Copysign(1, seconds)) * types.InfiniteTimestamp), nil
+		return datum.Timestamp(int64(math.Copysign(1, seconds)) * datum.InfiniteTimestamp), nil
 	}
 	return rounded((seconds - epoch2000) * 1e6).plus(exact(epoch2000 * usPerSecond)).timestamp()
 }

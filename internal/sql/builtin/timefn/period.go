@@ -34,7 +34,7 @@ func series(inclusive bool) func(*builtin.Call, []datum.Datum) (builtin.Iterator
 		if direction == 0 {
 			return nil, dberr.New(dberr.InvalidArgument, "step size cannot equal zero")
 		}
-		if infinity(at) != 0 {
+		if datum.Infinity(at) != 0 {
 			return nil, dberr.New(dberr.InvalidArgument, "a series cannot start at an infinite timestamp")
 		}
 		return func() (d datum.Datum, ok bool, err error) {

@@ -94,7 +94,7 @@ func strftime(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	if err != nil {
 		return datum.Null, err
 	}
-	if sign := infinity(args[0]); sign != 0 {
+	if sign := datum.Infinity(args[0]); sign != 0 {
 		return datum.Text("-infinity"[max(sign, 0):]), nil
 	}
 	c := civilOf(args[0])

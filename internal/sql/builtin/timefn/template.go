@@ -48,7 +48,7 @@ func toChar(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	var s string
 	var err error
 	switch {
-	case infinity(d) != 0:
+	case datum.Infinity(d) != 0:
 		return datum.Null, nil
 	case d.Kind() == datum.KindTimestamp:
 		m := tochar.FromMicros(d.AsInt())

@@ -80,14 +80,14 @@ func rounded(f float64) checked {
 func (a checked) fitsInt32() bool { return !a.overflow && a.n == int64(int32(a.n)) }
 
 func (a checked) timestamp() (datum.Datum, error) {
-	if a.overflow || a.n >= types.InfiniteTimestamp || a.n <= -types.InfiniteTimestamp {
+	if a.overflow || a.n >= datum.InfiniteTimestamp || a.n <= -datum.InfiniteTimestamp {
 		return datum.Null, outOfRange("timestamp")
 	}
 	return datum.Timestamp(a.n), nil
 }
 
 func (a checked) date() (datum.Datum, error) {
-	if a.overflow || a.n >= types.InfiniteDate || a.n <= -types.InfiniteDate {
+	if a.overflow || a.n >= datum.InfiniteDate || a.n <= -datum.InfiniteDate {
 		return datum.Null, outOfRange("date")
 	}
 	return datum.Date(a.n), nil
@@ -104,26 +104,6 @@ func newInterval(months, days, us checked) (datum.Datum, error) {
 func parts(d datum.Datum) (months, days, us int64) {
 	m, n, us := d.AsInterval()
 	return int64(m), int64(n), us
-}
-
-// infinity is 1 for the date or timestamp 'infinity', -1 for '-infinity', and 0 for all other values.
-func infinity(d datum.Datum) int64 {
-	var limit int64
-	switch d.Kind() {
-	case datum.KindDate:
-		limit = types.InfiniteDate
-	case datum.KindTimestamp:
-		limit = types.InfiniteTimestamp
-	default:
-		return 0
-	}
-	switch {
-	case d.AsInt() >= limit:
-		return 1
-	case d.AsInt() <= -limit:
-		return -1
-	}
-	return 0
 }
 
 // floorDiv divides by a positive number and rounds down.

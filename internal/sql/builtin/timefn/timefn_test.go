@@ -16,7 +16,7 @@ func TestArithmetic(t *testing.T) {
 		calltest.C("-", "timestamptz:0001-03-31 10:00", "interval:13 months", "0001-02-29 10:00:00+00 BC"),
 		calltest.C("+", "interval:1 day", "date:2024-02-28", "2024-02-29 00:00:00"),
 		calltest.C("+", "timestamp:2024-01-01", "interval:2000000000 days", "error: timestamp out of range"),
-		calltest.C("+", "timestamp:infinity", "interval:1 day", "294247-01-10 04:00:54.775807"),
+		calltest.C("+", "timestamp:infinity", "interval:1 day", "infinity"),
 		calltest.C("-", "date:2024-03-01", "int8:1", "2024-02-29"),
 		calltest.C("+", "date:2024-03-01", "int8:9223372036854775807", "error: date out of range"),
 		calltest.C("-", "date:2024-03-01", "date:2023-03-01", "366"),

@@ -66,7 +66,7 @@ func dateTrunc(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 // hour or month.
 func (f *Field) Truncate(at datum.Datum) (datum.Datum, error) {
 	switch {
-	case infinity(at) != 0:
+	case datum.Infinity(at) != 0:
 		return at, nil
 	case f.us != 0:
 		return exact(floorDiv(at.AsInt(), f.us)).times(f.us).timestamp()
@@ -83,7 +83,7 @@ func dateTruncInZone(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 		return datum.Null, err
 	}
 	truncated, err := dateTrunc(c, []datum.Datum{args[0], local})
-	if err != nil || infinity(at) != 0 {
+	if err != nil || datum.Infinity(at) != 0 {
 		return at, err
 	}
 	if f, _ := FieldNamed(args[0].AsText()); f.us != 0 {
@@ -98,9 +98,9 @@ func dateBin(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	at, origin := args[1], args[2]
 	stride, distance := exact(days).times(usPerDay).plus(exact(us)), exact(at.AsInt()).minus(exact(origin.AsInt()))
 	switch {
-	case infinity(at) != 0:
+	case datum.Infinity(at) != 0:
 		return at, nil
-	case infinity(origin) != 0:
+	case datum.Infinity(origin) != 0:
 		return datum.Null, outOfRange("origin")
 	case months != 0:
 		return datum.Null, dberr.New(dberr.Unsupported, "timestamps cannot be binned into intervals containing months or years")

@@ -75,7 +75,7 @@ func loadZone(name string) (*time.Location, error) {
 func toLocalTime(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	location, err := zoneOf(c, args[0])
 	at := args[1]
-	if err != nil || infinity(at) != 0 {
+	if err != nil || datum.Infinity(at) != 0 {
 		return at, err
 	}
 	return exact(at.AsInt()).plus(exact(timezone.Offset(at.AsInt(), location))).timestamp()
@@ -85,7 +85,7 @@ func toLocalTime(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 func fromLocalTime(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 	location, err := zoneOf(c, args[0])
 	local := args[1]
-	if err != nil || infinity(local) != 0 {
+	if err != nil || datum.Infinity(local) != 0 {
 		return local, err
 	}
 	offset := local.AsInt() - timezone.Moment(local.AsInt(), location) // right even if Moment wrapped around

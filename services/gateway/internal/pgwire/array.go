@@ -26,6 +26,8 @@ func (c *cells) appendOther(dst []byte, row int) ([]byte, error) {
 		return binary.BigEndian.AppendUint32(dst, uint32(value.AsInt())), nil
 	case element == 0 && c.binary && c.oid == catalog.OIDInterval:
 		return appendBinaryText(dst, value.AsText(), c.oid)
+	case c.binary && c.oid == catalog.OIDRecord:
+		return appendBinaryRecord(dst, value.AsText(), c.fields)
 	case element == 0:
 		return datum.AppendText(dst, value, c.typ), nil
 	}

@@ -22,14 +22,16 @@ type cells struct {
 	texts *array.String
 	// oid is PostgreSQL's type where the column's does not tell it; see rowbatch.PostgresOID.
 	oid uint32
+	// fields are the types of a record's fields.
+	fields []uint32
 }
 
 func newCells(column arrow.Array, t catalog.Type, oid uint32, format int32) cells {
-	if t.Kind == catalog.Array { // whose type tells all
+	if t.Kind == catalog.Array || oid == catalog.OIDJSON { // whose type tells all
 		oid = 0
 	}
 	c := cells{column: column, typ: t, oid: oid, binary: format == pgproto3.BinaryFormat}
-	if texts, ok := column.(*array.String); ok && catalog.ElementOID(oid) == 0 && (!c.binary || oid != catalog.OIDInterval) && (t.Kind == catalog.Text || t.Kind == catalog.Enum || t.Kind == catalog.JSON && !c.binary) {
+	if texts, ok := column.(*array.String); ok && catalog.ElementOID(oid) == 0 && (!c.binary || oid != catalog.OIDInterval && oid != catalog.OIDRecord) && (t.Kind == catalog.Text || t.Kind == catalog.Enum || t.Kind == catalog.JSON && !c.binary) {
 		c.texts = texts
 	}
 	return c
@@ -60,6 +62,7 @@ type rowWriter struct {
 	conn    *conn
 	types   []catalog.Type
 	oids    []uint32 // see cells.oid
+	fields  [][]uint32
 	formats []int32
 	columns []cells
 }
@@ -68,6 +71,7 @@ func newRowWriter(c *conn, schema *arrow.Schema, formats []int32) *rowWriter {
 	w := &rowWriter{conn: c, formats: formats}
 	for _, f := range schema.Fields() {
 		w.types, w.oids = append(w.types, rowbatch.ShownType(f)), append(w.oids, rowbatch.PostgresOID(f))
+		w.fields = append(w.fields, rowbatch.FieldOIDs(f))
 	}
 	return w
 }
@@ -77,6 +81,7 @@ func (w *rowWriter) use(batch arrow.RecordBatch) {
 	w.columns = w.columns[:0]
 	for i := range w.types {
 		w.columns = append(w.columns, newCells(batch.Column(i), w.types[i], w.oids[i], pgrow.FormatAt(w.formats, i)))
+		w.columns[i].fields = w.fields[i]
 	}
 }
 

@@ -40,7 +40,7 @@ const (
 
 // assigned binds the value for a column. asResult is as in tree.Set.
 func (b *writeBinder) assigned(s *scope, n *pg.Node, c *catalog.Column) (e *tree.Expr, asResult bool, err error) {
-	to := types.OfColumn(c)
+	to := types.Declared(c)
 	if e, err = b.expr(s, n); err != nil {
 		return nil, false, err
 	}

@@ -91,9 +91,10 @@ type Table struct {
 
 type binder struct {
 	Input
-	ctx    context.Context
-	source *ast.Tree
-	out    *Query
+	dialect *dialect
+	ctx     context.Context
+	source  *ast.Tree
+	out     *Query
 	// owners has the query level that each slot belongs to.
 	owners []*level
 	steps  int
@@ -107,9 +108,13 @@ type binder struct {
 	literals map[*tree.Expr]int32
 }
 
+func newBinder(ctx context.Context, in Input, source *ast.Tree) *binder {
+	return &binder{Input: in, dialect: dialectOf(in.State, in.Namespace), ctx: ctx, source: source, literals: map[*tree.Expr]int32{}}
+}
+
 // Select binds a query. The parse tree is not changed.
 func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
-	b := &binder{Input: in, ctx: ctx, source: source, literals: map[*tree.Expr]int32{}}
+	b := newBinder(ctx, in, source)
 	b.out = &Query{Plan: &tree.Plan{Version: tree.Version}, ParamTypes: make([]types.Type, len(in.Params))}
 	r, err := b.resolvedQuery(source.Stmt.GetSelectStmt(), nil)
 	if err != nil {
@@ -119,7 +124,7 @@ func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 		if c.expr, err = b.shown(c.expr); err != nil {
 			return nil, err
 		}
-		b.out.Plan.Output = append(b.out.Plan.Output, resultOfWide(source.Stmt.GetSelectStmt(), c.name, c.expr))
+		b.out.Plan.Output = append(b.out.Plan.Output, resultOfWide(source.Stmt.GetSelectStmt(), c.name, relabel(c.expr, b.dialect.result(c.expr.Type))))
 		b.out.Columns = append(b.out.Columns, Column{Name: c.name, Origin: c.origin})
 	}
 	if countsTable(source.Stmt.GetSelectStmt()) && len(b.out.Tables) == 1 && b.out.Tables[0].Stored != nil {

@@ -170,6 +170,9 @@ func (b *binder) aggregateCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 	}
 	switch owner.clause {
 	case "":
+		if isExactAverage(fold) {
+			return b.sumOverCount(owner, fold)
+		}
 		return b.addFold(owner, &owner.aggregates, fold), nil
 	case "WHERE":
 		return nil, b.errorAt(dberr.InvalidSQL, "42803", f.GetLocation(), "aggregate functions are not allowed in WHERE: conditions on groups stand in HAVING")

@@ -77,18 +77,16 @@ func (b *binder) coerce(e *tree.Expr, to types.Type, context builtin.Context) (*
 	}
 	cast := builtin.FindCast(from, to)
 	if cast == nil {
-		if to.Is(types.Numeric) && to.Precision == 0 {
-			to = anyNumeric
-		}
-		return &tree.Expr{Op: tree.ViaText, Type: to, Args: []*tree.Expr{e}}, nil
+		return &tree.Expr{Op: tree.ViaText, Type: b.dialect.textTarget(to), Args: []*tree.Expr{e}}, nil
 	}
 	if cast.ResultOf != nil {
 		var err error
 		if to, err = cast.ResultOf(arguments([]*tree.Expr{e})); err != nil {
 			return nil, err
 		}
-	} else if to.Is(types.Numeric) && to.Precision == 0 {
-		to = anyNumeric
+		to = b.dialect.computed(to)
+	} else if to.HasOwnScales() {
+		to = b.dialect.numeric
 	}
 	if cast.Eval == nil {
 		return relabel(e, to), nil
@@ -176,7 +174,7 @@ func (b *binder) typeCast(s *scope, c *pg.TypeCast) (*tree.Expr, error) {
 	if e, err = b.writtenCast(e, to); err != nil {
 		return nil, b.within(eval.CastError(err, to), c.GetArg())
 	}
-	if to = e.Type; to.Padded || to.DateTime { // released versions show the padding and the name DATETIME for columns only
+	if to = e.Type; to.Padded && !b.dialect.postgres || to.DateTime { // released versions show the padding and the name DATETIME for columns only
 		to.Modifier = types.Modifier{}
 	}
 	return relabel(e, to), nil
@@ -202,6 +200,9 @@ func (b *binder) typeName(n *pg.TypeName) (types.Type, error) {
 			return t, b.errorAt(dberr.InvalidSQL, "42704", n.GetLocation(), "type \"%s\" does not exist", name)
 		}
 		t = types.OfColumn(&c)
+	}
+	if len(params) == 0 {
+		t = b.dialect.castTarget(name, t)
 	}
 	if len(n.GetArrayBounds()) > 0 {
 		t = types.ArrayOf(t)
@@ -280,6 +281,7 @@ func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
 
 // unify converts expressions in place to one type with one modifier, as CASE, UNION and their kind need.
 func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err error) {
+	varchar := b.dialect.isVarchar(exprs)
 	if err := b.asDocuments(exprs); err != nil {
 		return t, err
 	}
@@ -292,11 +294,14 @@ func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err 
 		case t.ID == "":
 			t = e.Type
 		default:
-			t = t.Merge(e.Type)
+			t = b.dialect.merge(t, e.Type)
 		}
 	}
 	if t.ID == "" {
 		t = exprs[0].Type
+	}
+	if varchar && t.Is(types.Text) && !t.IsVarchar() {
+		t = types.Varchar
 	}
 	for i, e := range exprs {
 		if e.Type.Equal(t) {

@@ -32,7 +32,7 @@ func (b *binder) rowType(s *scope, n *pg.TypeName) (types.Type, error) {
 	}
 	var fields []types.Field
 	for _, c := range t.Stored.VisibleColumns() {
-		field := types.Field{Name: c.Name, Type: types.OfColumn(&c)}
+		field := types.Field{Name: c.Name, Type: types.Declared(&c)}
 		field.Type.DateTime = false
 		if kind := c.Type.Kind; kind == catalog.Text || kind == catalog.Embedding || kind == catalog.File {
 			field.Type = types.Text // the column that the value is written to checks it

@@ -41,7 +41,7 @@ func (b *binder) dispatch(s *scope, n *pg.Node) (*tree.Expr, error) {
 		}
 		return c.expr, b.grow(c.expr.Size() - c.expr.Weight())
 	case *pg.Node_AConst:
-		return literal(e.AConst)
+		return b.literal(e.AConst)
 	case *pg.Node_ParamRef:
 		return b.param(int(e.ParamRef.GetNumber()))
 	case *pg.Node_AExpr:

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
@@ -182,8 +183,10 @@ func (b *binder) view(s *scope, view *catalogv1.View, v *pg.RangeVar) (source, e
 	if err != nil {
 		return source{}, err
 	}
+	outer := b.dialect
+	b.dialect = dialectOf(b.State, view.GetNamespace()) // so that its columns have the same types for every reader
 	r, err := b.resolvedQuery(q, nil)
-	if dberr.Is(err, dberr.PermissionDenied) {
+	if b.dialect = outer; dberr.Is(err, dberr.PermissionDenied) {
 		return source{}, err
 	}
 	if err != nil {
@@ -281,25 +284,37 @@ func (b *binder) scan(s *scope, t *Table, v *pg.RangeVar) (source, error) {
 	columns := t.Columns()
 	for i := range columns {
 		origin := &columns[i]
-		c := &column{name: origin.Name, expr: b.newSlot(s.level, types.OfColumn(origin)), origin: origin, scan: node.Scan}
+		c, slot := b.tableColumn(s.level, origin, node.Scan)
 		id := uint32(i) // a system table's columns are read by position
 		if t.Stored != nil {
 			known, ok := catalog.SystemColumn(origin.Name)
 			id, c.system = origin.ID, ok && known.ID == origin.ID
 		}
 		if origin.PrimaryKey {
-			it.key = append(it.key, c.expr.Slot)
+			it.key = append(it.key, slot)
 		}
 		if it.present == nil && (origin.PrimaryKey || c.system) {
 			it.present = c.expr
 		}
-		node.Scan.Columns, node.Slots, it.columns = append(node.Scan.Columns, id), append(node.Slots, c.expr.Slot), append(it.columns, c)
+		node.Scan.Columns, node.Slots, it.columns = append(node.Scan.Columns, id), append(node.Slots, slot), append(it.columns, c)
 		if t.System != nil {
 			catalogColumn(c)
 		} else if !c.system && id != catalog.UserIDColumnID {
 			c.meaning.ID = id
+			origin.PostgresOID = origin.JSONOID()
 		}
 	}
 	b.noteTable(v, viewquery.Table{ID: version.ID, Namespace: it.namespace, Name: it.alias}, it)
 	return b.aliased(node, it, v.GetAlias())
+}
+
+// tableColumn makes the slot for a column of a table, and the column that reads it.
+func (b *binder) tableColumn(owner *level, origin *catalog.Column, scan *tree.Scan) (*column, tree.Slot) {
+	slot := b.newSlot(owner, types.OfColumn(origin))
+	c := &column{name: origin.Name, expr: slot, origin: origin, scan: scan}
+	if origin.Type.Element().Kind == catalog.NumericText {
+		c.expr, _ = b.coerce(slot, types.Declared(origin), builtin.Explicit) // text can be cast to every type
+		c.expr.Type = types.Declared(origin)
+	}
+	return c, slot.Slot
 }

@@ -15,12 +15,13 @@ import (
 
 // This file gives types to constants and parameters.
 
-func literal(c *pg.A_Const) (*tree.Expr, error) {
+func (b *binder) literal(c *pg.A_Const) (*tree.Expr, error) {
 	switch v := c.GetVal().(type) {
 	case *pg.A_Const_Ival:
 		return tree.NewConst(datum.Int(int64(v.Ival.GetIval())), types.Int4), nil
 	case *pg.A_Const_Fval:
-		return number(v.Fval.GetFval())
+		e, err := number(v.Fval.GetFval())
+		return relabel(e, b.dialect.computed(e.Type)), err
 	case *pg.A_Const_Boolval:
 		return tree.NewConst(datum.Bool(v.Boolval.GetBoolval()), types.Bool), nil
 	case *pg.A_Const_Sval:
@@ -46,12 +47,9 @@ func number(text string) (*tree.Expr, error) {
 	return tree.NewConst(d, types.NumericOfConstant(d)), nil
 }
 
-// anyNumeric is the type of a numeric whose value is not known when the statement is bound.
-var anyNumeric = types.DefaultNumeric
-
 var paramTypes = map[datum.Kind]types.Type{
 	datum.KindNull: types.Unknown, datum.KindText: types.Unknown, datum.KindBool: types.Bool, datum.KindInt: types.Int8,
-	datum.KindFloat: types.Float8, datum.KindDecimal: anyNumeric, datum.KindBytes: types.Bytea,
+	datum.KindFloat: types.Float8, datum.KindBytes: types.Bytea,
 	datum.KindTimestamp: types.Timestamp, datum.KindDate: types.Date, datum.KindTime: types.Time, datum.KindUUID: types.UUID,
 	datum.KindEmbedding: types.Vector, datum.KindInterval: types.Interval,
 }
@@ -61,15 +59,17 @@ func (b *binder) param(number int) (*tree.Expr, error) {
 		return nil, dberr.New(dberr.InvalidArgument, "the statement has parameter $%d, but %d were given", number, len(b.Params))
 	}
 	b.out.Plan.Params = max(b.out.Plan.Params, number)
-	return &tree.Expr{Op: tree.Param, Type: paramTypes[b.Params[number-1]], Index: number - 1}, nil
+	t := paramTypes[b.Params[number-1]]
+	if b.Params[number-1] == datum.KindDecimal {
+		t = b.dialect.numeric
+	}
+	return &tree.Expr{Op: tree.Param, Type: t, Index: number - 1}, nil
 }
 
 // fromUnknown reads a literal or a parameter as a value of the type that its context has chosen.
 func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
-	isOpenNumeric := to.Is(types.Numeric) && to.Precision == 0
-	if isOpenNumeric {
-		to = anyNumeric
-	}
+	isOpenNumeric := to.HasOwnScales()
+	to = b.dialect.textTarget(to)
 	if e.Op == tree.Param {
 		if b.out.ParamTypes[e.Index].ID == "" {
 			b.out.ParamTypes[e.Index] = to
@@ -91,7 +91,7 @@ func (b *binder) fromUnknown(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 	}
 	b.noteLabels(d, to)
 	if err == nil && isOpenNumeric {
-		to = types.NumericOfConstant(d)
+		to = b.dialect.computed(types.NumericOfConstant(d))
 	}
 	return tree.NewConst(d, to), err
 }

@@ -19,7 +19,7 @@ import (
 // writtenCast is a cast in the SQL text.
 func (b *binder) writtenCast(e *tree.Expr, to types.Type) (*tree.Expr, error) {
 	switch from := e.Type; {
-	case to.Equal(types.DefaultNumeric) && (from.IsInteger() || from.Is(types.Numeric) || isUnknown(e)):
+	case to.Equal(b.dialect.numeric) && (from.IsInteger() || from.Is(types.Numeric) || isUnknown(e)):
 		// Without a precision, the value keeps its digits. A result such as that of length has those of an integer.
 		if from.Wide {
 			e = relabel(e, types.Type{ID: from.ID})
@@ -45,8 +45,8 @@ func (b *binder) numberArguments(name string, written []*pg.Node, args []*tree.E
 	isWide := func(e *tree.Expr) bool { return e.Op != tree.Param && !e.Type.Is(types.Int2) && !e.Type.Is(types.Int4) }
 	switch {
 	case (name == "round" || name == "trunc") && len(args) == 2 && isUnknown(args[0]):
-		args[0], err = b.fromUnknown(args[0], types.DefaultNumeric)
-	case name == "sum" && len(args) == 1 && args[0].Type.Equal(types.Int8) && written[0].GetTypeCast() == nil:
+		args[0], err = b.fromUnknown(args[0], b.dialect.numeric)
+	case name == "sum" && !b.dialect.postgres && len(args) == 1 && args[0].Type.Equal(types.Int8) && written[0].GetTypeCast() == nil:
 		if slots := tree.Outer(args[0]); !slots.Empty() && slots.Without(b.counters).Empty() {
 			args[0] = relabel(args[0], types.WideInt4.Computed())
 		}
@@ -111,4 +111,27 @@ func resultOfWide(q *pg.SelectStmt, name string, e *tree.Expr) *tree.Expr {
 		return e
 	}
 	return relabel(e, e.Type.Computed())
+}
+
+// isExactAverage reports whether a call is avg with a numeric result of its own scale, of a column and all its rows.
+func isExactAverage(fold *tree.Fold) bool {
+	return fold.Func.Name == "avg" && fold.Type.HasOwnScales() && fold.Filter == nil && len(fold.Order) == 0 &&
+		fold.Args[0].Unlabeled().Op == tree.Column
+}
+
+// sumOverCount binds such an average as a quotient. DuckDB has no such result, but can compute the two aggregates.
+func (b *binder) sumOverCount(owner *level, average *tree.Fold) (*tree.Expr, error) {
+	var parts []*tree.Expr
+	for _, name := range []string{"sum", "count"} {
+		call, err := b.call(name, average.Args...)
+		if err != nil {
+			return nil, err
+		}
+		part := b.addFold(owner, &owner.aggregates, &tree.Fold{Func: call.Func, Type: call.Type, Args: call.Args, Distinct: average.Distinct})
+		if part, err = b.coerce(part, types.Numeric, builtin.Implicit); err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	return b.call("/", parts...)
 }

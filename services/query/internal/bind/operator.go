@@ -127,6 +127,12 @@ func (b *binder) nullIf(value, other *tree.Expr) (*tree.Expr, error) {
 		}
 		value, other = pair[0], pair[1]
 	}
+	if pair := []*tree.Expr{value, other}; b.dialect.promotesNullIf(value.Type, other.Type) {
+		if err := b.comparable(pair); err != nil {
+			return nil, err
+		}
+		value = relabel(pair[0], b.dialect.computed(pair[0].Type))
+	}
 	return b.once(value, func(value *tree.Expr) (*tree.Expr, error) {
 		equal, err := b.compare(tree.Eq, value, other)
 		return &tree.Expr{Op: tree.Case, Type: value.Type, Args: []*tree.Expr{equal, tree.NewConst(datum.Null, value.Type), value}}, err
@@ -203,7 +209,7 @@ func (b *binder) unknownArray(array *tree.Expr, value types.Type) (*tree.Expr, e
 		return b.cast(array, types.ArrayOf(types.Type{ID: types.Text.ID, Modifier: types.Modifier{Padded: true}}))
 	}
 	if value.Is(types.Numeric) { // the elements are not rounded to the scale of the value
-		value = anyNumeric
+		value = types.Numeric
 	}
 	return b.fromUnknown(array, types.ArrayOf(value))
 }

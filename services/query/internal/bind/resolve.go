@@ -32,7 +32,7 @@ func (b *binder) call(name string, args ...*tree.Expr) (*tree.Expr, error) {
 // another one with the same arguments.
 func (b *binder) resolve(name string, args []*tree.Expr, argNames []string, withinGroup bool) (*tree.Expr, error) {
 	var all []*candidate
-	for _, f := range builtin.Named(name) {
+	for _, f := range b.dialect.functions(name) {
 		if c := arrange(f, args, argNames); c != nil {
 			all = append(all, c)
 		}
@@ -227,7 +227,7 @@ func (b *binder) apply(c *candidate) (e *tree.Expr, err error) {
 				t = *t.Elem
 			}
 			if element.ID != "" {
-				t = element.Merge(t)
+				t = b.dialect.merge(element, t)
 			}
 			element = t
 		}
@@ -239,8 +239,11 @@ func (b *binder) apply(c *candidate) (e *tree.Expr, err error) {
 		e.Type = element
 	case e.Type.Is(types.AnyArray):
 		e.Type = types.ArrayOf(element)
-	case e.Type.Is(types.Numeric) && e.Type.Precision == 0:
-		e.Type = anyNumeric
+	case e.Type.HasOwnScales():
+		e.Type = b.dialect.numeric
+	}
+	if !c.f.Result.Is(types.AnyElement) || c.f.Aggregate != nil { // The others return an argument or an element as it is.
+		e.Type = b.dialect.computed(e.Type)
 	}
 	e.Type = e.Type.NativeIf(slices.ContainsFunc(c.args, func(arg *tree.Expr) bool { return arg.Type.Native }))
 	return e, err

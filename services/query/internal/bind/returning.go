@@ -62,7 +62,7 @@ func (b *writeBinder) returned(e *tree.Expr) (_ *tree.Expr, err error) {
 	if e.Type.Wide || e.Type.Long {
 		return relabel(e, types.Type{ID: e.Type.ID}), nil
 	}
-	return b.shown(e)
+	return b.shown(relabel(e, b.dialect.result(e.Type)))
 }
 
 // withSmallParams returns the list with a cast of each parameter that WriteInput.Small marks.

@@ -64,7 +64,7 @@ func Scalar(ctx context.Context, in Input, source *ast.Tree, n *pg.Node, at Plac
 	if in.Systems == nil {
 		in.Systems = noSystems{}
 	}
-	b := &binder{Input: in, ctx: ctx, source: source, literals: map[*tree.Expr]int32{}}
+	b := newBinder(ctx, in, source)
 	b.out = &Query{Plan: &tree.Plan{Root: oneRow()}, ParamTypes: make([]types.Type, len(in.Params))}
 	if link := FindSubquery(n); link != nil {
 		return nil, b.unsupported(link.GetLocation(), "a subquery in "+at.Clause)
@@ -104,9 +104,9 @@ func (b *binder) addRow(s *scope, position int, row Row, all []Read) []Read {
 	for i := range columns {
 		origin := &columns[i]
 		known, isSystem := catalog.SystemColumn(origin.Name)
-		c := &column{name: origin.Name, expr: b.newSlot(s.level, types.OfColumn(origin)), origin: origin, scan: scan,
-			system: isSystem && known.ID == origin.ID}
-		it.columns, all = append(it.columns, c), append(all, Read{Slot: c.expr.Slot, Row: position, Column: origin.ID})
+		c, slot := b.tableColumn(s.level, origin, scan)
+		c.system = isSystem && known.ID == origin.ID
+		it.columns, all = append(it.columns, c), append(all, Read{Slot: slot, Row: position, Column: origin.ID})
 	}
 	if s.items = append(s.items, it); !row.Qualified {
 		s.columns = append(s.columns, it.columns...)
@@ -123,7 +123,7 @@ func (b *binder) placed(s *scope, n *pg.Node, at Place) (*tree.Expr, error) {
 		return nil, err
 	}
 	if at.AssignTo != nil {
-		assigned, err := b.coerce(e, types.OfColumn(at.AssignTo), builtin.Assignment)
+		assigned, err := b.coerce(e, types.Declared(at.AssignTo), builtin.Assignment)
 		if assigned != nil || err != nil {
 			return assigned, b.within(err, n)
 		}

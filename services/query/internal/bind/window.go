@@ -102,6 +102,9 @@ func (b *binder) windowCall(s *scope, f *pg.FuncCall) (*tree.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if fold.Type.Wide {
+		fold.Type = b.dialect.computed(fold.Type)
+	}
 	d, err := b.inherited(l, f.GetOver(), cmp.Or(f.GetOver().GetName(), f.GetOver().GetRefname()))
 	if err != nil {
 		return nil, err

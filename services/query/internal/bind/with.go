@@ -174,13 +174,7 @@ func (b *binder) recursiveQuery(self cte, q *pg.SelectStmt) (*relation, error) {
 	}
 	r := &relation{node: &tree.Node{Op: tree.Recursive, All: q.GetAll()}}
 	for _, c := range first.columns {
-		t := c.expr.Type
-		if t.Is(types.Text) {
-			t = types.Text // later rows may be longer
-		} else if t.IsArray() && t.Elem.Is(types.Text) {
-			t = types.ArrayOf(types.Text)
-		}
-		slot := b.newSlot(self.scope.level, t)
+		slot := b.newSlot(self.scope.level, b.dialect.recurring(c.expr.Type))
 		r.node.Slots, r.node.Exprs = append(r.node.Slots, slot.Slot), append(r.node.Exprs, c.expr)
 		r.columns = append(r.columns, &column{name: c.name, expr: slot})
 	}

@@ -59,7 +59,7 @@ type writeBinder struct {
 }
 
 func newWriteBinder(ctx context.Context, in WriteInput, source *ast.Tree, alias string) *writeBinder {
-	b := &binder{Input: in.Input, ctx: ctx, source: source, literals: map[*tree.Expr]int32{}}
+	b := newBinder(ctx, in.Input, source)
 	b.out = &Query{Plan: &tree.Plan{Version: tree.Version, Write: &tree.Write{}}, ParamTypes: make([]types.Type, len(in.Params))}
 	return &writeBinder{binder: b, table: in.Table, alias: alias, small: in.Small, write: &Write{Query: b.out}, whole: make([]int, len(in.Params))}
 }
@@ -201,8 +201,9 @@ func (b *writeBinder) rowItem(s *scope, alias string, system bool) (*item, []tre
 	slots, scan := make([]tree.RowSlot, len(columns)), &tree.Scan{}
 	for i := range columns {
 		origin := &columns[i]
-		c := &column{name: origin.Name, expr: b.newSlot(s.level, types.OfColumn(origin)), origin: origin, scan: scan, system: i >= declared}
-		it.columns, slots[i] = append(it.columns, c), tree.RowSlot{Slot: c.expr.Slot, Column: origin.ID}
+		c, slot := b.tableColumn(s.level, origin, scan)
+		c.system, origin.PostgresOID = i >= declared, origin.JSONOID()
+		it.columns, slots[i] = append(it.columns, c), tree.RowSlot{Slot: slot, Column: origin.ID}
 	}
 	return it, slots
 }

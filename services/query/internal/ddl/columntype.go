@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
@@ -14,7 +15,7 @@ import (
 // and the column's name to an error.
 func (s scope) resolveType(c *catalog.Column, name *sqlfront.TypeName) (err error) {
 	if name.Schema == "pg_catalog" || name.Schema == "" && catalog.IsTypeName(name.Name) {
-		err = resolveBuiltin(c, name)
+		err = s.resolveBuiltin(c, name)
 	} else {
 		err = s.resolveEnum(c, name)
 	}
@@ -46,8 +47,8 @@ func (s scope) resolveEnum(c *catalog.Column, name *sqlfront.TypeName) error {
 	return nil
 }
 
-func resolveBuiltin(c *catalog.Column, name *sqlfront.TypeName) (err error) {
-	if c.Type, err = catalog.ParseType(name.Name, name.Modifiers); err != nil {
+func (s scope) resolveBuiltin(c *catalog.Column, name *sqlfront.TypeName) (err error) {
+	if c.Type, err = bind.ColumnType(s.state, s.namespace, name.Name, name.Modifiers); err != nil {
 		return err
 	}
 	if c.Modifier, err = catalog.ColumnModifier(name.Name, name.Modifiers); err != nil {

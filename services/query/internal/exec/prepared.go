@@ -54,6 +54,9 @@ type prepared struct {
 	encoded, id []byte
 	// executions are idle *localExecution.
 	executions sync.Pool
+	// namespace is the statement's, and postgres its dialect.
+	namespace string
+	postgres  bool
 	// state is the last version of the catalog in which the plan was found current.
 	state atomic.Pointer[catalogview.State]
 }
@@ -105,7 +108,8 @@ func newPrepared(ctx context.Context, in bind.Input, sel *sqlfront.Select, key p
 	if err != nil {
 		return nil, err
 	}
-	p := &prepared{Query: q, scans: make([]*tree.Node, len(q.Tables))}
+	p := &prepared{Query: q, scans: make([]*tree.Node, len(q.Tables)), namespace: in.Namespace,
+		postgres: bind.IsPostgres(in.State, in.Namespace)}
 	p.state.Store(in.State)
 	for i, e := range q.Plan.Output {
 		if key.nativeArrays && e.Type.IsArray() && q.Columns[i].Origin == nil {
@@ -149,7 +153,7 @@ func (p *prepared) describe() (*arrow.Schema, error) {
 			column.Name = c.Name
 		}
 		columns = append(columns, column)
-		p.formable = p.formable && (column.PostgresOID == 0 || p.Plan.Output[i].Type.Wide)
+		p.formable = p.formable && (column.PostgresOID == 0 || column.PostgresOID == catalog.OIDJSON || p.Plan.Output[i].Type.Wide)
 	}
 	schema, err := rowbatch.ShownSchema(columns)
 	if err == nil {
@@ -163,6 +167,9 @@ func (p *prepared) describe() (*arrow.Schema, error) {
 		if c.Origin == nil {
 			fields[i] = rowbatch.Computed(fields[i])
 		}
+		if columns[i].PostgresOID == catalog.OIDRecord {
+			fields[i] = rowbatch.WithFieldOIDs(fields[i], p.Plan.Output[i].Type.FieldOIDs())
+		}
 	}
 	return arrow.NewSchema(fields, nil), nil
 }
@@ -171,6 +178,9 @@ func (p *prepared) describe() (*arrow.Schema, error) {
 func (p *prepared) current(state *catalogview.State) bool {
 	if p.state.Load() == state {
 		return true
+	}
+	if bind.IsPostgres(state, p.namespace) != p.postgres {
+		return false
 	}
 	for _, t := range p.Tables {
 		if t.Stored != nil && state.Tables[t.Stored.ID] != t.Stored {

@@ -87,6 +87,8 @@ func init() {
 	declare("pg_size_pretty", text, 0, computes(prettySize), types.Numeric)
 	declare("pg_encoding_to_char", text, 0, always(datum.Text("UTF8")), types.Int8)
 	declare("getdatabaseencoding", text, 0, always(datum.Text("UTF8")))
+	builtin.RegisterPostgres(builtin.Function{Name: "pg_char_to_encoding", Args: builtin.Args(text), Result: types.Int4, Eval: computes(encodingNumber).Eval},
+		builtin.Function{Name: "pg_database_size", Args: builtin.Args(object), Result: types.Int8, Eval: always(datum.Null).Eval})
 	declare("pg_char_to_encoding", types.Int8, 0, computes(encodingNumber), text)
 	declareMissingObjects()
 	declareVectors()

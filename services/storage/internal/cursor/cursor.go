@@ -5,6 +5,8 @@
 // (table.go), along an index (index.go) or from collected keys (picks.go), with single rows found by lookup.go and
 // cached spans by replay.go. They are decoded and tested in row.go, and sorted if necessary in sort.go and best.go.
 // DESIGN.md has the reasons.
+//
+// It is one package because a cursor switches between its ways of reading in the middle of a scan.
 package cursor
 
 import (
