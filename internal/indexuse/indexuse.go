@@ -96,15 +96,12 @@ type Wanted struct {
 // New looks at a filter once for all ways to read a table; see Choose for the arguments.
 func New(t *catalog.Table, filter *exprv1.Expr, order []*exprv1.OrderBy, limit uint64) *Wanted {
 	w := &Wanted{table: t, limited: limit > 0}
-	var all []predicate.Term
 	for _, e := range predicate.Conjuncts(filter) {
 		if call := e.GetCall(); call.GetName() == "is null" && len(call.GetArgs()) == 1 && call.GetArgs()[0].GetColumnId() != 0 {
 			w.nulls = append(w.nulls, call.GetArgs()[0].GetColumnId())
-			continue
 		}
-		all = append(all, predicate.Terms(e, t)...)
 	}
-	w.Ranges = predicate.RangesOf(all)
+	w.Ranges = predicate.Ranges(filter, t)
 	for _, o := range order {
 		w.order = append(w.order, catalog.IndexColumn{ID: o.GetColumnId(), Descending: o.GetDescending(), NullsFirst: o.GetNullsFirst()})
 	}

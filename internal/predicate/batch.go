@@ -10,18 +10,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 )
 
-// MatchesBatch sets dst[i] to whether the condition is TRUE for row i. Fields are found by the column
-// id in their metadata (see rowbatch); dst must be as long as the batch.
-func (p *Program) MatchesBatch(env *Env, rec arrow.RecordBatch, dst []bool) error {
-	if int64(len(dst)) != rec.NumRows() {
-		return dberr.New(dberr.Internal, "a batch of %d rows was given %d results", rec.NumRows(), len(dst))
-	}
-	for i := range dst {
-		dst[i] = true
-	}
-	return p.NarrowBatch(env, rec, dst)
-}
-
 // NarrowBatch sets keep[i] to false for the rows for which the condition is not TRUE. Rows for which it is false already are not looked at.
 // keep must be as long as the batch.
 func (p *Program) NarrowBatch(env *Env, rec arrow.RecordBatch, keep []bool) error {
@@ -32,27 +20,25 @@ func (p *Program) NarrowBatch(env *Env, rec arrow.RecordBatch, keep []bool) erro
 	if err != nil {
 		return err
 	}
-	if p.root.test == nil {
-		return dberr.New(dberr.InvalidArgument, "a condition must be BOOLEAN, not %s", typeName(p.root.typ))
+	if err := p.checkCondition(); err != nil {
+		return err
 	}
-	return p.root.narrow(env, row, keep)
-}
-
-// EvalBatch computes the value for every row and hands it to each, in order; each may return an error
-// to stop. Values are valid while the batch is.
-func (p *Program) EvalBatch(env *Env, rec arrow.RecordBatch, each func(row int, d datum.Datum) error) error {
-	row, err := newBatchRow(p.columns, rec)
+	for i := range p.tests {
+		p.tests[i].narrow(env, row, keep)
+	}
+	if p.rest == nil {
+		return nil
+	}
+	x, err := p.acquire(env)
 	if err != nil {
 		return err
 	}
-	for i := range int(rec.NumRows()) {
-		row.at = i
-		d, err := p.Eval(env, row)
-		if err != nil {
-			return err
-		}
-		if err := each(i, d); err != nil {
-			return err
+	defer p.release(x)
+	for row.at = range keep {
+		if keep[row.at] {
+			if keep[row.at], err = x.matches(row); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -119,61 +105,40 @@ func (r *batchRow) Column(id uint32) datum.Datum {
 	return datum.Null
 }
 
-// against is a comparison of a column with a whole number of its kind: what batches are asked most, and can answer without datums.
-type against struct {
-	column uint32
-	kind   datum.Kind
-	value  int64
-	accept accepts
+// narrow takes out of keep the rows for which the test does not hold.
+func (t *columnTest) narrow(env *Env, row *batchRow, keep []bool) {
+	if t.numbers != nil && t.numbers.narrow(row.array(t.numbers.column), keep) {
+		return
+	}
+	for row.at = range keep {
+		keep[row.at] = keep[row.at] && t.holds(env, row)
+	}
 }
 
-// narrow takes out of keep the rows for which the condition is not TRUE.
-func (n *node) narrow(env *Env, row *batchRow, keep []bool) error {
-	for _, part := range n.all {
-		if err := part.narrow(env, row, keep); err != nil {
-			return err
-		}
-	}
-	if n.all != nil || n.against != nil && n.against.narrow(row.array(n.against.column), keep) {
-		return nil
-	}
-	for i := range keep {
-		if !keep[i] {
-			continue
-		}
-		row.at = i
-		v, err := n.test(env, row)
-		if err != nil {
-			return err
-		}
-		keep[i] = v == isTrue
-	}
-	return nil
-}
-
-// narrow is false when the array is of another form.
-func (a *against) narrow(values arrow.Array, keep []bool) bool {
+// narrow returns false for an array of another form.
+func (a *numberTest) narrow(values arrow.Array, keep []bool) bool {
+	kind := a.value.Kind()
 	switch v := values.(type) {
 	case *array.Int16:
-		return a.kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
 	case *array.Int32:
-		return a.kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
 	case *array.Int64:
-		return a.kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindInt && narrowTo(v.Values(), v, a, keep)
 	case *array.Date32:
-		return a.kind == datum.KindDate && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindDate && narrowTo(v.Values(), v, a, keep)
 	case *array.Timestamp:
-		return a.kind == datum.KindTimestamp && v.DataType().(*arrow.TimestampType).Unit == arrow.Microsecond && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindTimestamp && v.DataType().(*arrow.TimestampType).Unit == arrow.Microsecond && narrowTo(v.Values(), v, a, keep)
 	case *array.Time64:
-		return a.kind == datum.KindTime && v.DataType().(*arrow.Time64Type).Unit == arrow.Microsecond && narrowTo(v.Values(), v, a, keep)
+		return kind == datum.KindTime && v.DataType().(*arrow.Time64Type).Unit == arrow.Microsecond && narrowTo(v.Values(), v, a, keep)
 	}
 	return false
 }
 
-func narrowTo[T ~int16 | ~int32 | ~int64](values []T, of arrow.Array, a *against, keep []bool) bool {
-	accept := [...]uint8{bit(a.accept[0]), bit(a.accept[1]), bit(a.accept[2])}
+func narrowTo[T ~int16 | ~int32 | ~int64](values []T, of arrow.Array, a *numberTest, keep []bool) bool {
+	value, accept := a.value.AsInt(), [...]uint8{bit(a.accept[0]), bit(a.accept[1]), bit(a.accept[2])}
 	for i, v := range values { // without branches: no processor foresees which values are below
-		keep[i] = bit(keep[i])&accept[bit(int64(v) >= a.value)+bit(int64(v) > a.value)] != 0
+		keep[i] = bit(keep[i])&accept[bit(int64(v) >= value)+bit(int64(v) > value)] != 0
 	}
 	if of.NullN() > 0 {
 		for i := range keep {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
@@ -25,6 +26,11 @@ const (
 	Never = int64(math.MaxInt64)
 	// horizonUS is how far ahead a turn is looked for: a hundred years.
 	horizonUS = 100 * 366 * usPerDay
+	// searchStepsMax bounds the work of one call of Next. A condition that needs more is evaluated every second instead.
+	searchStepsMax = stepsBase
+
+	usPerSecond = int64(1_000_000)
+	usPerDay    = 24 * 3600 * usPerSecond
 )
 
 // NewClock reads a condition that Compile accepts.
@@ -36,37 +42,42 @@ func NewClock(filter *exprv1.Expr, t *catalog.Table) *Clock {
 
 // Next is the earliest time after env.NowUS at which the condition may have another value; Never when it keeps it.
 func (c *Clock) Next(env *Env, row RowReader) int64 {
-	next := Never
-	if c.restless {
-		next = (env.NowUS/usPerSecond + 1) * usPerSecond
+	next, s := Never, search{env: *env, row: row}
+	for i := 0; i < len(c.turns) && s.steps <= searchStepsMax; i++ {
+		next = min(next, s.after(&c.turns[i], env.NowUS))
 	}
-	for i := range c.turns {
-		next = min(next, c.turns[i].after(*env, row))
+	if c.restless || s.steps > searchStepsMax {
+		next = min(next, (env.NowUS/usPerSecond+1)*usPerSecond)
 	}
 	return next
 }
 
-// after finds the first moment at which the comparison has another result than now.
-func (t *turn) after(env Env, row RowReader) int64 {
-	from := env.NowUS
-	now := t.order(env, row)
-	env.NowUS = from + horizonUS
-	if t.order(env, row) == now {
+// search evaluates comparisons for one row at different times, and counts the work.
+type search struct {
+	env   Env
+	row   RowReader
+	steps int64
+}
+
+// after finds the first moment at which the comparison has another result than at the moment from.
+func (s *search) after(t *turn, from int64) int64 {
+	now := s.order(t, from)
+	if s.order(t, from+horizonUS) == now {
 		return Never
 	}
 	return from + int64(sort.Search(int(horizonUS), func(d int) bool {
-		env.NowUS = from + int64(d)
-		return t.order(env, row) != now
+		return s.steps <= searchStepsMax && s.order(t, from+int64(d)) != now
 	}))
 }
 
 // order is -1, 0 or 1; NULL and errors, which stay what they are, count as 0.
-func (t *turn) order(env Env, row RowReader) int {
-	if ok, err := t.less.Matches(&env, row); ok && err == nil {
-		return -1
-	}
-	if ok, err := t.greater.Matches(&env, row); ok && err == nil {
-		return 1
+func (s *search) order(t *turn, atUS int64) int {
+	s.env.NowUS = atUS
+	for i, p := range [...]*Program{t.less, t.greater} {
+		ok, steps, err := p.matchesRest(&s.env, s.row)
+		if s.steps += steps + 1; ok && err == nil {
+			return 2*i - 1
+		}
 	}
 	return 0
 }
@@ -77,7 +88,7 @@ func (c *Clock) read(e *exprv1.Expr, t *catalog.Table, depth int) {
 	if call == nil || depth >= DepthMax || !readsTime(e, depth) {
 		return
 	}
-	if builders[call.GetName()].time {
+	if isClock(call) {
 		c.restless = true // outside of a comparison
 		return
 	}
@@ -105,11 +116,11 @@ func turnsOf(a *exprv1.Expr, others []*exprv1.Expr, t *catalog.Table, depth int)
 		if sum(x, -y) == erratic {
 			return nil, false
 		}
-		less, err := CompileFilter(Call("<", a, b), t)
+		less, err := Compile(Call("<", a, b), t)
 		if err != nil {
 			return nil, false
 		}
-		greater, err := CompileFilter(Call(">", a, b), t)
+		greater, err := Compile(Call(">", a, b), t)
 		if err != nil {
 			return nil, false
 		}
@@ -157,7 +168,7 @@ func paceOf(e *exprv1.Expr, depth int) pace {
 	args := call.GetArgs()
 	of := func(i int) pace { return paceOf(args[i], depth+1) }
 	switch name := call.GetName(); {
-	case builders[name].time:
+	case name == "now" || name == "current_date":
 		return rising
 	case name == "+" && len(args) == 2:
 		return sum(of(0), of(1))
@@ -168,7 +179,7 @@ func paceOf(e *exprv1.Expr, depth int) pace {
 	case name == "extract" && len(args) == 2 && (textOf(args[0]) == "epoch" || textOf(args[0]) == "year"):
 		return of(1)
 	case name == "cast" && len(args) == 2:
-		if t, err := parseTypeName(textOf(args[1])); err == nil && (t.Kind == catalog.Date || t.Kind == catalog.Timestamp || t.Kind == catalog.DateTime) {
+		if t, err := parseTypeName(textOf(args[1])); err == nil && (isInstant(t) || t.Is(types.Float8)) {
 			return of(0)
 		}
 	}
@@ -183,12 +194,21 @@ func textOf(e *exprv1.Expr) string {
 	return d.AsText()
 }
 
+// isClock reports whether a call itself reads the statement's time.
+func isClock(call *exprv1.Call) bool {
+	if call.GetName() != catalog.TypedCall {
+		return call.GetName() == "now" || call.GetName() == "current_date"
+	}
+	h, err := headerOf(call)
+	return err == nil && readsClock(h.Func)
+}
+
 func readsTime(e *exprv1.Expr, depth int) bool {
 	call := e.GetCall()
 	if call == nil || depth >= DepthMax {
 		return false
 	}
-	if builders[call.GetName()].time {
+	if isClock(call) {
 		return true
 	}
 	for _, a := range call.GetArgs() {

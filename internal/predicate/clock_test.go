@@ -8,7 +8,7 @@ import (
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
-const clockNow = 20_000*usPerDay + 7*usPerHour + 123_456
+const clockNow = 20_000*usPerDay + 7*(usPerDay/24) + 123_456
 
 // moments makes conditions on the column ts and the time.
 func moments(random *rand.Rand, depth int) *exprv1.Expr {

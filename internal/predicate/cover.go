@@ -17,9 +17,12 @@ const coverMax = 1024
 
 // Covers finds the covers of a filter: one for each column that its ANDs bound by constants, and for each OR
 // whose arms all have one. There may be none. What depends on the time or the user bounds nothing.
-func Covers(filter *exprv1.Expr, t *catalog.Table) []Cover { return covers(filter, t, 0) }
+func Covers(filter *exprv1.Expr, t *catalog.Table) []Cover {
+	return (&reader{table: t}).covers(filter, 0)
+}
 
-func covers(filter *exprv1.Expr, t *catalog.Table, depth int) []Cover {
+func (r *reader) covers(filter *exprv1.Expr, depth int) []Cover {
+	t := r.table
 	if depth >= DepthMax {
 		return nil
 	}
@@ -27,12 +30,12 @@ func covers(filter *exprv1.Expr, t *catalog.Table, depth int) []Cover {
 	var ranges []Range
 	for _, e := range Conjuncts(filter) {
 		if e.GetCall().GetName() == "or" {
-			if c, ok := coverOr(e.GetCall().GetArgs(), t, depth+1); ok {
+			if c, ok := r.coverOr(e.GetCall().GetArgs(), depth+1); ok {
 				out = append(out, c)
 			}
 			continue
 		}
-		for _, term := range termsOf(e, t) {
+		for _, term := range r.termsOf(e) {
 			if len(term.Values) == 0 {
 				return []Cover{{}}
 			}
@@ -62,10 +65,10 @@ func restrictColumn(ranges []Range, term Term) []Range {
 }
 
 // coverOr joins the best covers of the arms; ok is false when an arm has none.
-func coverOr(arms []*exprv1.Expr, t *catalog.Table, depth int) (all Cover, ok bool) {
+func (r *reader) coverOr(arms []*exprv1.Expr, depth int) (all Cover, ok bool) {
 	size := 0
 	for _, arm := range arms {
-		of := covers(arm, t, depth)
+		of := r.covers(arm, depth)
 		if len(of) == 0 {
 			return nil, false
 		}
@@ -114,9 +117,9 @@ func WithSession(e *exprv1.Expr, env *Env) *exprv1.Expr {
 	return withKnown(e, func(name string) *exprv1.Expr {
 		switch name {
 		case "current_user":
-			return Cast(Literal(datum.Text(env.UserID)), textType)
+			return Cast(Literal(datum.Text(env.UserID)), catalog.Type{Kind: catalog.Text})
 		case "current_role":
-			return Cast(Literal(datum.Text(env.Role.String())), textType)
+			return Cast(Literal(datum.Text(env.Role.String())), catalog.Type{Kind: catalog.Text})
 		}
 		return nil
 	}, 0)

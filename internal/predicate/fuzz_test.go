@@ -34,7 +34,12 @@ func FuzzCompile(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	for name := range builders { // every name with columns of several types
+	for _, s := range storedForms(f) {
+		if b, err := proto.Marshal(s.expr); err == nil {
+			f.Add(b)
+		}
+	}
+	for name := range releasedCalls { // every name with columns of several types
 		for n := range 4 {
 			args := []*exprv1.Expr{Column(1), Column(3), Column(4), Column(2)}[:n]
 			if b, err := proto.Marshal(Call(name, args...)); err == nil {
@@ -74,18 +79,39 @@ func FuzzCompile(f *testing.F) {
 	})
 }
 
-// BenchmarkMatches is the filter of a chat room's recent messages.
+// BenchmarkMatches evaluates typical filters for a row that matches.
 func BenchmarkMatches(b *testing.B) {
-	p, err := CompileFilter(recent(), table)
-	if err != nil {
-		b.Fatal(err)
+	text := Literal(datum.Text("x"))
+	for name, e := range map[string]*exprv1.Expr{
+		"room": Call("=", Column(1), text), "owner": Call("=", Column(1), Call("current_user")), "recent": recent(),
+		"members": Call("in", Column(1), Literal(datum.Text("a")), Literal(datum.Text("b")), text),
+		"like":    Call("like", Column(1), Literal(datum.Text("%x%"))), "null": Call("is null", Column(3)),
+		"either": Call("or", Call("is not null", Column(3)), Call("=", Column(1), text)),
+	} {
+		b.Run(name, func(b *testing.B) {
+			p, err := CompileFilter(e, table)
+			if err != nil {
+				b.Fatal(err)
+			}
+			env := &Env{NowUS: 1_749_981_600_000_000, UserID: "x"}
+			var r RowReader = row{datum.Text("x"), datum.Timestamp(1_749_981_500_000_000)}
+			b.ReportAllocs()
+			for b.Loop() {
+				if ok, err := p.Matches(env, r); !ok || err != nil {
+					b.Fatal(ok, err)
+				}
+			}
+		})
 	}
-	env := &Env{NowUS: 1_749_981_600_000_000}
-	var r RowReader = row{datum.Text("x"), datum.Timestamp(1_749_981_500_000_000)}
+}
+
+// BenchmarkCompileFilter is the cost that a scan request pays once.
+func BenchmarkCompileFilter(b *testing.B) {
+	e := And(Call("=", Column(1), Literal(datum.Text("x"))), Call("<", Column(3), Literal(datum.Int(7))))
 	b.ReportAllocs()
 	for b.Loop() {
-		if ok, err := p.Matches(env, r); !ok || err != nil {
-			b.Fatal(ok, err)
+		if _, err := CompileFilter(e, table); err != nil || len(Ranges(e, table)) != 2 {
+			b.Fatal(err)
 		}
 	}
 }

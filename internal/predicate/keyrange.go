@@ -6,6 +6,8 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/like"
+	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
+	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
@@ -39,13 +41,15 @@ type Term struct {
 // refuses have no terms.
 func Terms(filter *exprv1.Expr, t *catalog.Table) []Term {
 	var out []Term
+	r := reader{table: t}
 	for _, e := range Conjuncts(filter) {
-		out = append(out, termsOf(e, t)...)
+		out = append(out, r.termsOf(e)...)
 	}
 	return out
 }
 
-func termsOf(e *exprv1.Expr, t *catalog.Table) []Term {
+func (r *reader) termsOf(e *exprv1.Expr) []Term {
+	t := r.table
 	if columnOf(e) != 0 {
 		return truthTerm(e, true, t)
 	}
@@ -61,21 +65,21 @@ func termsOf(e *exprv1.Expr, t *catalog.Table) []Term {
 			return nil
 		}
 		if columnOf(args[0]) == 0 {
-			args, name = []*exprv1.Expr{args[1], args[0]}, mirrored(name)
+			args, name = []*exprv1.Expr{args[1], args[0]}, string(mirrored(tree.ExprOp(name)))
 		}
-		return comparisonTerm(name, args[0], args[1], t)
+		return r.comparisonTerm(name, args[0], args[1])
 	case "between":
 		if len(args) != 3 {
 			return nil
 		}
-		return append(comparisonTerm(">=", args[0], args[1], t), comparisonTerm("<=", args[0], args[2], t)...)
+		return append(r.comparisonTerm(">=", args[0], args[1]), r.comparisonTerm("<=", args[0], args[2])...)
 	case "in":
 		if len(args) < 2 {
 			return nil
 		}
-		return inTerm(args[0], args[1:], t)
+		return r.inTerm(args[0], args[1:])
 	case "like":
-		return prefixTerm(args, t)
+		return r.prefixTerm(args)
 	}
 	return nil
 }
@@ -94,8 +98,8 @@ func columnOf(e *exprv1.Expr) uint32 { return e.GetColumnId() }
 
 var termOps = map[string]Op{"=": OpIn, "<": OpLess, "<=": OpLessEqual, ">": OpGreater, ">=": OpGreaterEqual}
 
-func comparisonTerm(name string, column, value *exprv1.Expr, t *catalog.Table) []Term {
-	id, d, ok := columnAndConstant(column, value, t)
+func (r *reader) comparisonTerm(name string, column, value *exprv1.Expr) []Term {
+	id, d, ok := r.columnAndConstant(column, value)
 	if !ok {
 		return nil
 	}
@@ -105,49 +109,43 @@ func comparisonTerm(name string, column, value *exprv1.Expr, t *catalog.Table) [
 	return []Term{{Column: id, Op: termOps[name], Values: []datum.Datum{d}, Exact: true}}
 }
 
-// columnAndConstant compiles a column and a constant as a comparison does, and keeps the constant when
-// it is of the column's own kind: others (an INT column against 1.5) have no place in a key.
-func columnAndConstant(column, value *exprv1.Expr, t *catalog.Table) (uint32, datum.Datum, bool) {
-	id := columnOf(column)
-	col, ok := t.AnyColumn(id)
-	if !ok || col.Type.Kind == catalog.JSON { // equal documents may be written differently
+// columnAndConstant reads a column and a constant as a comparison does, and keeps the constant when it equals a value of
+// the column's type: others (an INT column against 1.5) have no place in a key.
+func (r *reader) columnAndConstant(column, value *exprv1.Expr) (uint32, datum.Datum, bool) {
+	col, ok := r.table.AnyColumn(columnOf(column))
+	if !ok {
 		return 0, datum.Null, false
 	}
-	p, err := Compile(value, nil)
-	if err != nil || !p.root.isConst {
+	t := types.OfColumn(col)
+	e, err := r.read(value, 0)
+	if err != nil || e.Op != tree.Const || !hasRanges(t) {
 		return 0, datum.Null, false
 	}
-	n, err := resolve(p.root, col.Type)
-	if err != nil || n.typ.Kind == unknownKind {
+	if e, err = meeting(e, t); err != nil || e.Value.IsNull() {
+		return col.ID, datum.Null, err == nil
+	}
+	d := e.Value.Datum
+	switch {
+	case !areComparable(e.Type, t):
 		return 0, datum.Null, false
+	case d.Kind() == t.Definition().Kind && !t.Is(types.Numeric) && !t.Is(types.Float4):
+		return col.ID, d, true
 	}
-	if n.value.IsNull() {
-		return id, datum.Null, true
-	}
-	if n.value.Kind() != datum.KindOf(col.Type) || col.Type.Kind == catalog.Decimal || col.Type.Kind == catalog.Float {
-		return exactConstant(id, n, col)
-	}
-	return id, n.value, true
+	converted, err := datum.Convert(d, col.Type)
+	same, ok := datum.Compare(converted, d)
+	return col.ID, converted, err == nil && ok && same == 0
 }
 
-// exactConstant converts a constant to the column's type where that changes nothing of its value.
-func exactConstant(id uint32, n *node, col *catalog.Column) (uint32, datum.Datum, bool) {
-	if !areComparable(n.typ, col.Type) {
-		return 0, datum.Null, false
-	}
-	_, aligned := alignFloat(constant(datum.Null, col.Type), n)
-	d, err := datum.Convert(aligned.value, col.Type)
-	if err != nil {
-		return 0, datum.Null, false
-	}
-	same, ok := datum.Compare(d, aligned.value)
-	return id, d, ok && same == 0
+// hasRanges reports whether equal values of a type have equal keys. Documents and the decimals in an array may be written
+// in several ways.
+func hasRanges(t types.Type) bool {
+	return !t.Base().IsDocument() && (!t.IsArray() || !t.Elem.Is(types.Numeric) && !t.Elem.Is(types.Float4))
 }
 
-func inTerm(column *exprv1.Expr, items []*exprv1.Expr, t *catalog.Table) []Term {
+func (r *reader) inTerm(column *exprv1.Expr, items []*exprv1.Expr) []Term {
 	term := Term{Op: OpIn, Exact: true}
 	for _, item := range items {
-		id, d, ok := columnAndConstant(column, item, t)
+		id, d, ok := r.columnAndConstant(column, item)
 		if !ok {
 			return nil
 		}
@@ -159,21 +157,21 @@ func inTerm(column *exprv1.Expr, items []*exprv1.Expr, t *catalog.Table) []Term 
 	return []Term{term}
 }
 
-func prefixTerm(args []*exprv1.Expr, t *catalog.Table) []Term {
+func (r *reader) prefixTerm(args []*exprv1.Expr) []Term {
 	if len(args) < 2 {
 		return nil
 	}
-	col, ok := t.AnyColumn(columnOf(args[0]))
-	if !ok || familyOf(col.Type) != textFamily {
+	col, ok := r.table.AnyColumn(columnOf(args[0]))
+	if !ok || !isTextual(types.OfColumn(col)) {
 		return nil
 	}
 	parts := []string{"", `\`}
 	for i, a := range args[1:] {
-		p, err := Compile(a, nil)
-		if err != nil || p.root.value.Kind() != datum.KindText || i >= len(parts) {
+		e, err := r.read(a, 0)
+		if err != nil || e.Value.Kind() != datum.KindText || i >= len(parts) {
 			return nil
 		}
-		parts[i] = p.root.value.AsText()
+		parts[i] = e.Value.AsText()
 	}
 	pattern, err := like.Compile(parts[0], parts[1], false)
 	if err != nil {
@@ -207,10 +205,8 @@ type Range struct {
 }
 
 // Ranges are the bounds that a filter's top-level ANDs put on columns, one for each column that has any.
-func Ranges(filter *exprv1.Expr, t *catalog.Table) []Range { return RangesOf(Terms(filter, t)) }
-
-// RangesOf are the bounds that terms put on columns.
-func RangesOf(terms []Term) []Range {
+func Ranges(filter *exprv1.Expr, t *catalog.Table) []Range {
+	terms := Terms(filter, t)
 	var out []Range
 	for _, term := range terms {
 		if !slices.ContainsFunc(out, func(r Range) bool { return r.Column == term.Column }) {

@@ -122,7 +122,10 @@ func BenchmarkNarrowBatch(b *testing.B) {
 	}
 	keep := make([]bool, n)
 	for b.Loop() {
-		if err := p.MatchesBatch(&Env{}, rec, keep); err != nil {
+		for i := range keep {
+			keep[i] = true
+		}
+		if err := p.NarrowBatch(&Env{}, rec, keep); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -2,7 +2,7 @@ package predicate
 
 import (
 	"math/rand/v2"
-	"strings"
+	"slices"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -14,7 +14,7 @@ import (
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
-// Values of expressions are tested on SQL text, beside the SQL parser (services/query/internal/sqlfront).
+// Values of expressions are tested on SQL text, beside the binder (services/query/internal/bind).
 
 var table = (&catalog.Table{Namespace: "app", Name: "t", Columns: []catalog.Column{
 	{ID: 1, Name: "room_id", Type: catalog.Type{Kind: catalog.Text}, PrimaryKey: true},
@@ -23,6 +23,9 @@ var table = (&catalog.Table{Namespace: "app", Name: "t", Columns: []catalog.Colu
 	{ID: 4, Name: "price", Type: catalog.Type{Kind: catalog.Decimal, Precision: 10, Scale: 2}},
 	{ID: 5, Name: "id", Type: catalog.Type{Kind: catalog.UUID}},
 	{ID: 6, Name: "emb", Type: catalog.Type{Kind: catalog.Embedding, Dimension: 2}},
+	{ID: 7, Name: "doc", Type: catalog.JSONB},
+	{ID: 8, Name: "f", Type: catalog.Type{Kind: catalog.Float}},
+	{ID: 9, Name: "nothing", Type: catalog.Type{Kind: catalog.Int}},
 }}).Index()
 
 type row []datum.Datum // by column id - 1
@@ -103,8 +106,6 @@ func TestCompileRefuses(t *testing.T) {
 		"types":           {Call("=", Column(1), Column(3)), dberr.InvalidArgument},
 		"no condition":    {Call("and", Column(3)), dberr.InvalidArgument},
 		"cast to nothing": {Call("cast", Column(3), Literal(datum.Text("nope"))), dberr.InvalidSQL},
-		"long pattern": {Call("like", Column(1), Literal(datum.Text(strings.Repeat("_", 1025)))),
-			dberr.LimitExceeded},
 	} {
 		if _, err := CompileFilter(c.e, table); dberr.CodeOf(err) != c.want {
 			t.Errorf("%s: %v, want %s", name, err, c.want)
@@ -117,7 +118,7 @@ func TestCompileRefuses(t *testing.T) {
 	}
 }
 
-func TestMatchesBatch(t *testing.T) {
+func TestBatchAgreesWithRows(t *testing.T) {
 	alloc := memory.NewCheckedAllocator(memory.NewGoAllocator())
 	defer alloc.AssertSize(t, 0)
 	columns := []catalog.Column{table.Columns[2], table.Columns[0], table.Columns[3], table.Columns[4], table.Columns[5]}
@@ -154,8 +155,8 @@ func TestMatchesBatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := make([]bool, len(rows))
-		if err := p.MatchesBatch(&Env{}, rec, got); err != nil {
+		got := slices.Repeat([]bool{true}, len(rows))
+		if err := p.NarrowBatch(&Env{}, rec, got); err != nil {
 			t.Fatal(err)
 		}
 		for i, r := range rows {
@@ -168,7 +169,7 @@ func TestMatchesBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.MatchesBatch(&Env{}, rec, make([]bool, len(rows))); !dberr.Is(err, dberr.Internal) {
+	if err := p.NarrowBatch(&Env{}, rec, make([]bool, len(rows))); !dberr.Is(err, dberr.Internal) {
 		t.Errorf("a batch without the column: %v", err)
 	}
 }

@@ -10,6 +10,7 @@
 //	errors.md          the codes in internal/dberr, each protocol's mapping of them, and errors.yaml
 //	metrics.md         the metrics that a running server registers
 //	system-tables.md   the catalog of a running server, and system-tables.yaml
+//	functions.md       pg_proc of a running server, and the operators in internal/sql/builtin
 //
 // The other tests compare the two API descriptions with the code and with the traffic of a real server.
 package referencetest

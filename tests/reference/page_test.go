@@ -24,7 +24,7 @@ func TestGenerated(t *testing.T) {
 	t.Run("openapi.json", func(t *testing.T) { expectFile(t, openAPIJSON, loadYAML(t, openAPIYAML).json(t)+"\n") })
 	for name, generate := range map[string]func(*page){
 		"http": httpPage, "websocket": webSocketPage, "grpc": grpcPage, "settings": settingsPage,
-		"errors": errorsPage, "metrics": metricsPage, "system-tables": systemTablesPage,
+		"errors": errorsPage, "metrics": metricsPage, "system-tables": systemTablesPage, "functions": functionsPage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := "docs/reference/" + name + ".md"

@@ -98,6 +98,9 @@ func (s *Statement) grow(n int64) error {
 	return nil
 }
 
+// Pooled reports whether the statement has outgrown its free grant, so that End has memory to return.
+func (s *Statement) Pooled() bool { return s.taken > 0 }
+
 // Release takes back a charge. The statement keeps the memory for its later buffers until it ends.
 func (s *Statement) Release(n int) { s.used -= int64(n) }
 

@@ -58,6 +58,9 @@ type Function struct {
 	CalledOnNull bool
 	// NeedsSession says that the function uses Env.Session, so it runs in the query role only.
 	NeedsSession bool
+	// Internal marks a helper that only the binder, the optimizer or a stored expression calls. SQL cannot name it, and
+	// pg_proc and the manual do not list it.
+	Internal bool
 
 	// Eval computes a scalar function.
 	Eval func(c *Call, args []datum.Datum) (datum.Datum, error)

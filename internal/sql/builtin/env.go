@@ -44,6 +44,9 @@ func (e *Env) Step() error {
 	return e.checkpoint()
 }
 
+// Steps is the work so far.
+func (e *Env) Steps() int64 { return e.steps }
+
 // Work counts the work of processing so many bytes.
 func (e *Env) Work(bytes int) error {
 	e.steps += int64(bytes / bytesPerStep)

@@ -162,6 +162,9 @@ func (c *Compiler) compile(e *tree.Expr) (compiled, error) {
 		}
 	}
 	if e.Op == tree.In && !fixed && parts[1].fixed {
+		if array := e.Args[1]; array.Op == tree.Const && !array.Value.IsNull() && !array.Type.Base().IsDocument() {
+			return compiled{eval: inConstants(e.Args[0].Type.Comparator(), args[0], array.Value.AsList())}, nil
+		}
 		return compiled{eval: c.inFixed(e, args[0], args[1])}, nil
 	}
 	f := c.operation(e, args)

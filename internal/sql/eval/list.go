@@ -1,6 +1,8 @@
 package eval
 
 import (
+	"slices"
+
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
@@ -87,6 +89,24 @@ func (c *Compiler) in(e *tree.Expr, value, array Func) Func {
 	var sought, element datum.Datum
 	search := c.anyElement(&element, array, c.comparison(tree.NewCondition(tree.Eq, e.Args[0]), read(&sought), read(&element)))
 	return let(&sought, value, search)
+}
+
+// inConstants searches a constant array by halving. It keeps no state, so it costs nothing to start an execution.
+// Documents are hashed instead, because each comparison would parse them.
+func inConstants(compare func(a, b datum.Datum) int, value Func, elements []datum.Datum) Func {
+	count := len(elements)
+	elements = slices.DeleteFunc(elements, datum.Datum.IsNull)
+	slices.SortFunc(elements, compare)
+	return func() (datum.Datum, error) {
+		d, err := value()
+		if err != nil || d.IsNull() && count > 0 {
+			return datum.Null, err
+		}
+		if _, found := slices.BinarySearchFunc(elements, d, compare); found || len(elements) == count {
+			return datum.Bool(found), nil
+		}
+		return datum.Null, nil
+	}
 }
 
 // inFixed hashes an array once per execution.

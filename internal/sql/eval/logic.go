@@ -9,14 +9,14 @@ import (
 
 // Comparisons, boolean operators and conditional expressions, in SQL's three-valued logic.
 
-// outcomes are the results of each comparison for less, equal and greater.
-var outcomes = map[tree.ExprOp][3]bool{
+// Outcomes are the results of each comparison for less, equal and greater.
+var Outcomes = map[tree.ExprOp][3]bool{
 	tree.Eq: {false, true, false}, tree.Ne: {true, false, true}, tree.Lt: {true, false, false},
 	tree.Le: {true, true, false}, tree.Gt: {false, false, true}, tree.Ge: {false, true, true},
 }
 
 func (c *Compiler) comparison(e *tree.Expr, left, right Func) Func {
-	compare, outcome := e.Args[0].Type.Comparator(), outcomes[e.Op]
+	compare, outcome := e.Args[0].Type.Comparator(), Outcomes[e.Op]
 	return func() (datum.Datum, error) {
 		a, err := left()
 		if err != nil {

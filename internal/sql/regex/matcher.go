@@ -64,6 +64,19 @@ func NewMatcher(pattern, flags string, reserve func(bytes int) error) (*Matcher,
 	if err != nil {
 		return nil, err
 	}
+	m, err := newMatcher(source, longest, reserve)
+	if err == nil {
+		m.Pattern, m.Flags = strings.Clone(pattern), strings.Clone(flags)
+	}
+	return m, err
+}
+
+// NewTranslated compiles a pattern in the syntax of package regexp, as Matcher.String returns it.
+func NewTranslated(source string, reserve func(bytes int) error) (*Matcher, error) {
+	return newMatcher(source, false, reserve)
+}
+
+func newMatcher(source string, longest bool, reserve func(bytes int) error) (*Matcher, error) {
 	if slowToParse(source) {
 		return nil, tooComplex()
 	}
@@ -78,7 +91,7 @@ func NewMatcher(pattern, flags string, reserve func(bytes int) error) (*Matcher,
 	if err := reserve(size * (instructionBytes + groupBytes*parsed.MaxCap())); err != nil {
 		return nil, err
 	}
-	m := &Matcher{Expression: Expression{Pattern: strings.Clone(pattern), Flags: strings.Clone(flags)}, cost: size * (1 + parsed.MaxCap()/8)}
+	m := &Matcher{cost: size * (1 + parsed.MaxCap()/8)}
 	if m.Regexp, err = compile(strings.Clone(source), longest); err == nil && looksBack {
 		m.resumed, err = compile(`(?s:.)(`+parsed.String()+`)`, longest)
 	}

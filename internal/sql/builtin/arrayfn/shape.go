@@ -31,8 +31,8 @@ func init() {
 			Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 				return datum.Int(int64(args[0].Len())), nil
 			}},
-		builtin.Function{Name: "subscript", Args: two, Result: element, Eval: subscript},
-		builtin.Function{Name: "slice", Args: builtin.Args(array, types.Int8, types.Int8), Result: array, Eval: slice},
+		builtin.Function{Name: "subscript", Internal: true, Args: two, Result: element, Eval: subscript},
+		builtin.Function{Name: "slice", Internal: true, Args: builtin.Args(array, types.Int8, types.Int8), Result: array, Eval: slice},
 	)
 	builtin.Register(
 		builtin.Function{Name: "array_ndims", Args: one, Result: types.WideInt4, Eval: countDimensions},

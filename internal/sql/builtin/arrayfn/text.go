@@ -25,8 +25,8 @@ func init() {
 		}
 	}
 	builtin.Register(
-		builtin.Function{Name: "subscript", Args: builtin.Args(types.Text, types.Int8), Result: types.Text, Eval: characters},
-		builtin.Function{Name: "slice", Args: builtin.Args(types.Text, types.Int8, types.Int8), Result: types.Text, Eval: characters},
+		builtin.Function{Name: "subscript", Internal: true, Args: builtin.Args(types.Text, types.Int8), Result: types.Text, Eval: characters},
+		builtin.Function{Name: "slice", Internal: true, Args: builtin.Args(types.Text, types.Int8, types.Int8), Result: types.Text, Eval: characters},
 	)
 }
 

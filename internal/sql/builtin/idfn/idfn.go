@@ -31,8 +31,10 @@ func init() {
 
 		fromEnv("current_user", func(e *builtin.Env) string { return e.Identity.UserID }, "current_user_id", "session_user", "user"),
 		fromEnv("current_role", func(e *builtin.Env) string { return e.Identity.Role.String() }),
-		fromEnv("current_schema", func(e *builtin.Env) string { return e.Namespace }),
 	)
+	schema := fromEnv("current_schema", func(e *builtin.Env) string { return e.Namespace })
+	schema.NeedsSession = true // a stored expression has no current schema
+	builtin.Register(schema)
 	// Released versions compare and combine UUIDs with text, such as the results of uuid_v7 and current_user_id.
 	builtin.RegisterCasts(builtin.Cast{From: types.Text, To: types.UUID, Context: builtin.Implicit,
 		Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {

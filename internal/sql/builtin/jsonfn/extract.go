@@ -22,7 +22,7 @@ func init() {
 				builtin.Function{Name: "->>", Args: args, Result: types.Text, Eval: extracting(byKeys, asText)},
 			)
 			if doc.IsDocument() {
-				builtin.Register(builtin.Function{Name: "subscript", Args: args, Result: part, Eval: extracting(plain.bySteps, asDocument)})
+				builtin.Register(builtin.Function{Name: "subscript", Internal: true, Args: args, Result: part, Eval: extracting(plain.bySteps, asDocument)})
 			}
 		}
 		args := builtin.Args(doc, textArray)

@@ -14,7 +14,7 @@ import (
 
 func init() {
 	bound := func(name string, of func(pattern string) string) builtin.Function {
-		return builtin.Function{Name: name, Args: builtin.Args(types.Text), Result: text,
+		return builtin.Function{Name: name, Internal: true, Args: builtin.Args(types.Text), Result: text,
 			Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 				return datum.Text(of(args[0].AsText())), nil
 			}}

@@ -18,6 +18,7 @@ func init() {
 		builtin.Function{Name: "!~", Args: twoTexts, Result: types.Bool, Eval: matchOperator("", false)},
 		builtin.Function{Name: "~*", Args: twoTexts, Result: types.Bool, Eval: matchOperator("i", true)},
 		builtin.Function{Name: "!~*", Args: twoTexts, Result: types.Bool, Eval: matchOperator("i", false)},
+		builtin.Function{Name: "matches", Internal: true, Args: twoTexts, Result: types.Bool, Eval: matchesTranslated},
 		builtin.Function{Name: "substring", Args: twoTexts, Result: text, Eval: substringByPattern},
 		builtin.Function{Name: "substring", Args: threeTexts, Result: text, Eval: substringSimilar},
 	)
@@ -123,6 +124,19 @@ func isMatch(c *builtin.Call, args []datum.Datum, flags string, wanted bool) (da
 
 func matchOperator(flags string, wanted bool) body {
 	return func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) { return isMatch(c, args, flags, wanted) }
+}
+
+// matchesTranslated is ~ with the pattern in the syntax of package regexp, as stored CHECK constraints have it.
+func matchesTranslated(c *builtin.Call, args []datum.Datum) (_ datum.Datum, err error) {
+	m, ok := c.Cache.(*regex.Matcher)
+	if !ok || m.String() != args[1].AsText() {
+		if m, err = regex.NewTranslated(args[1].AsText(), c.Reserve); err != nil {
+			return datum.Null, err
+		}
+		c.Cache = m
+	}
+	found, err := m.Match(args[0].AsText(), c.Work)
+	return datum.Bool(found), err
 }
 
 func regexpLike(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {

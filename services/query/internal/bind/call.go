@@ -65,6 +65,9 @@ func (b *binder) plainCall(s *scope, f *pg.FuncCall, further ...*tree.Expr) (*tr
 		args = append(args, e)
 	}
 	name := ast.FunctionName(f)
+	if isInternal(name) {
+		return nil, b.errorAt(dberr.InvalidSQL, "42883", f.GetLocation(), "function %s does not exist", name)
+	}
 	if e, err := b.catalogCall(name, args); e != nil || err != nil {
 		return e, err
 	}

@@ -29,22 +29,6 @@ var windowFunctions = map[string]windowSignature{
 	"first_value": {minArgs: 1, maxArgs: 1}, "last_value": {minArgs: 1, maxArgs: 1}, "nth_value": {minArgs: 2, maxArgs: 2},
 }
 
-// Functions lists the functions that a query can call by name, each with its pg_proc.prokind.
-func Functions() map[string]string {
-	kinds := map[string]string{"pg_typeof": "f", "to_regclass": "f", "to_regtype": "f", "to_regnamespace": "f", "to_regrole": "f"}
-	for _, name := range builtin.Names() {
-		if kinds[name] = "f"; builtin.IsAggregate(name) {
-			kinds[name] = "a"
-		} else if isOperator(name) {
-			delete(kinds, name)
-		}
-	}
-	for name := range windowFunctions {
-		kinds[name] = "w"
-	}
-	return kinds
-}
-
 // The bits of WindowDef.FrameOptions, from PostgreSQL's parsenodes.h.
 const (
 	frameRows                    = 0x4

@@ -10,6 +10,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
@@ -168,11 +169,11 @@ func (d *DDL) command(id catalog.Identity, t *catalog.Table, changes []Change) (
 			if err := add(one, text, d.asksForNotNull(c)); err != nil {
 				return nil, nil, "", err
 			}
-			next = withColumns(next, &c.TableChange)
+			next = withColumns(next, c)
 		}
 		for j := range c.Checks {
 			changed := *next
-			check, err := addCheck(&changed, &c.Checks[j])
+			check, err := addCheck(d.Catalog.State(), &changed, &c.Checks[j])
 			if err != nil {
 				return nil, nil, "", err
 			}
@@ -243,7 +244,7 @@ func (d *DDL) change(cmd *catalogv1.AlterTable, id catalog.Identity, t *catalog.
 		cmd.Change = &catalogv1.AlterTable_RenameTable{RenameTable: &catalogv1.RenameTable{To: catalog.FoldName(s.To), WrittenTo: catalog.WrittenName(s.To)}}
 		return "RENAME TO " + s.To, nil
 	case s.Modify != nil:
-		if err := checkNewType(t, s.Modify.Column, s.Retyped.Type); err != nil {
+		if err := checkNewType(d.Catalog.State(), t, s.Modify.Column, s.Retyped.Type); err != nil {
 			return "", err
 		}
 		c := *s.Retyped
@@ -290,6 +291,12 @@ func (d *DDL) missing(id catalog.Identity, c *catalog.Column) ([]byte, error) {
 		v = datum.Timestamp(d.Now().UnixMicro())
 	case catalog.DefaultCurrentUser:
 		v = datum.Text(id.UserID)
+	case catalog.DefaultExpression:
+		v, err := predicate.Default(c, &predicate.Env{NowUS: d.Now().UnixMicro(), UserID: id.UserID, Role: id.Role})
+		if err != nil || v.IsNull() {
+			return nil, err
+		}
+		return datum.Append(nil, v), nil
 	default:
 		return nil, nil
 	}

@@ -1,8 +1,5 @@
 package ddl
 
-// A column that is added with a default that generates ids needs a value of its own in each existing row. A job of the storage
-// role writes them. This file asks for that job in ALTER TABLE, and waits for it.
-
 import (
 	"cmp"
 	"context"
@@ -13,6 +10,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 )
+
+// A column that is added with a default that generates ids needs a value of its own in each existing row. A job of the storage
+// role writes them. This file asks for that job in ALTER TABLE, and waits for it.
 
 // backfills reports whether existing rows get generated values in a new column. They hold NULL if a storage node is of an
 // earlier release.

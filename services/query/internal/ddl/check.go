@@ -7,7 +7,10 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/requestid"
@@ -18,10 +21,10 @@ import (
 )
 
 // addCheck binds a CHECK constraint to a table whose columns have their ids, names it if it has no name, and adds it.
-func addCheck(t *catalog.Table, s *sqlfront.CheckDefinition) (*catalog.Check, error) {
+func addCheck(state *catalogview.State, t *catalog.Table, s *sqlfront.CheckDefinition) (*catalog.Check, error) {
 	c := catalog.Check{ID: t.NextColumnID, Name: s.Name, Condition: s.Condition}
 	var err error
-	if c.Filter, c.ColumnIDs, err = rowpolicy.RowCondition(t, s.Condition, "a CHECK constraint", true); err != nil {
+	if c.Filter, c.ColumnIDs, err = rowpolicy.RowCondition(state, t, s.Condition, "a CHECK constraint"); err != nil {
 		return nil, err
 	}
 	if c.Name == "" {
@@ -50,7 +53,7 @@ func checkName(t *catalog.Table, c *catalog.Check) string {
 }
 
 // withColumns is the table with the column that a change adds, and without the one that it drops.
-func withColumns(t *catalog.Table, c *sqlfront.TableChange) *catalog.Table {
+func withColumns(t *catalog.Table, c *Change) *catalog.Table {
 	next := *t
 	next.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(o catalog.Column) bool { return !o.PrimaryKey && catalog.SameName(o.Name, c.Drop) })
 	if c.Add != nil {
@@ -88,7 +91,7 @@ func renamedInChecks(t *catalog.Table, from, to string) (out []*catalogv1.Check,
 }
 
 // checkNewType refuses a type with which a constraint cannot be evaluated.
-func checkNewType(t *catalog.Table, name string, to catalog.Type) error {
+func checkNewType(state *catalogview.State, t *catalog.Table, name string, to catalog.Type) error {
 	next := *t
 	next.Columns = slices.Clone(t.Columns)
 	next.Index()
@@ -100,12 +103,25 @@ func checkNewType(t *catalog.Table, name string, to catalog.Type) error {
 	next.Columns[at].Type = to
 	for i := range next.Checks {
 		if c := &next.Checks[i]; slices.Contains(c.ColumnIDs, column.ID) {
-			if _, err := predicate.CompileFilter(c.Filter, &next); err != nil {
+			if err := checkStillBound(state, &next, c); err != nil {
 				return dberr.New(dberr.InvalidOperation, "column \"%s\" cannot become %s, as constraint \"%s\" could not be checked any more: drop it first: %w", name, to, c.Name, err)
 			}
 		}
 	}
 	return nil
+}
+
+// checkStillBound tests a stored constraint against a changed table. Released calls take their types from the columns.
+// Typed calls keep those of the time when they were bound, so the text must still mean the same calls.
+func checkStillBound(state *catalogview.State, t *catalog.Table, c *catalog.Check) error {
+	if _, err := predicate.CompileFilter(c.Filter, t); err != nil || !catalog.HasTypedCall(c.Filter) {
+		return err
+	}
+	filter, _, err := rowpolicy.RowCondition(state, t, c.Condition, "a CHECK constraint")
+	if err == nil && !proto.Equal(filter, c.Filter) {
+		err = dberr.New(dberr.InvalidOperation, "its functions were chosen for the present type")
+	}
+	return err
 }
 
 // dropCheck drops a CHECK constraint, and does nothing when the table has none of this name.

@@ -37,7 +37,7 @@ func define(id catalog.Identity, in scope, namespace catalogview.Namespace, s *s
 		t.PartitionColumnID, t.Partitions = c.ID, s.Partitions
 	}
 	for i := range s.Checks {
-		if _, err := addCheck(t.Index(), &s.Checks[i]); err != nil {
+		if _, err := addCheck(in.state, t.Index(), &s.Checks[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -165,7 +165,7 @@ func checkColumn(kind catalog.TableKind, c *catalog.Column) error {
 	if allowed, generated := generatedTypes[c.Default.Kind]; generated && !allowed[c.Type.Kind] {
 		return dberr.New(dberr.InvalidSQL, "column \"%s\": its DEFAULT does not give a %s", c.Name, c.Type)
 	}
-	if (c.PrimaryKey || c.Unique) && unkeyable[c.Type.Kind] {
+	if (c.PrimaryKey || c.Unique) && !c.Type.Ordered() {
 		return dberr.New(dberr.InvalidSQL, "column \"%s\": a %s cannot be PRIMARY KEY or UNIQUE", c.Name, c.Type)
 	}
 	if kind == catalog.StreamTable && c.Unique && !c.PrimaryKey {
@@ -183,6 +183,3 @@ var generatedTypes = map[catalog.DefaultKind]map[catalog.TypeKind]bool{
 	catalog.DefaultULID:        {catalog.Text: true},
 	catalog.DefaultCurrentUser: {catalog.Text: true},
 }
-
-// unkeyable types have no order that makes sense.
-var unkeyable = map[catalog.TypeKind]bool{catalog.JSON: true, catalog.Embedding: true, catalog.File: true}

@@ -92,7 +92,7 @@ func TestDefineRefuses(t *testing.T) {
 		"TTL without end":  {func(s *sqlfront.CreateTable) { s.Kind, s.Options.TTLSeconds = catalog.StreamTable, 1<<40 }, dberr.InvalidSQL},
 		"buffer elsewhere": {func(s *sqlfront.CreateTable) { s.Options.MaxBufferRows = 1 }, dberr.InvalidSQL},
 		"level elsewhere":  {func(s *sqlfront.CreateTable) { s.Access = catalog.AccessPublic }, dberr.InvalidOperation},
-		"NOW() in TEXT":    {func(s *sqlfront.CreateTable) { s.Columns = columns("c TEXT DEFAULT now()") }, dberr.InvalidSQL},
+		"NOW() in UUID":    {func(s *sqlfront.CreateTable) { s.Columns = columns("c UUID DEFAULT now()") }, dberr.InvalidSQL},
 		"ULID() in INT":    {func(s *sqlfront.CreateTable) { s.Columns = columns("c INT DEFAULT ulid()") }, dberr.InvalidSQL},
 		"JSON as key":      {func(s *sqlfront.CreateTable) { s.Columns[0].Type.Name = "json" }, dberr.InvalidSQL},
 		"flushed stream": {func(s *sqlfront.CreateTable) {

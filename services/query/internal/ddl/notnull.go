@@ -41,7 +41,7 @@ func (d *DDL) NeedsNoRows(s *Change) bool {
 	if s.Add == nil || !s.Add.NotNull || s.Add.Default.Kind == catalog.DefaultLiteral || d.backfills(s.Add.Default.Kind) {
 		return false
 	}
-	generated := s.Add.Default.Kind != catalog.DefaultNow && s.Add.Default.Kind != catalog.DefaultCurrentUser
+	generated := s.Add.Default.Kind != catalog.DefaultNow && s.Add.Default.Kind != catalog.DefaultCurrentUser && s.Add.Default.Kind != catalog.DefaultExpression
 	return generated || !d.Catalog.Reads(catalog.FormatNames)
 }
 

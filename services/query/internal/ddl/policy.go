@@ -24,7 +24,7 @@ func (d *DDL) CreatePolicy(ctx context.Context, id catalog.Identity, namespace s
 	}
 	return d.changePolicies(ctx, id, namespace, s.On, func(t *catalog.Table) (*catalogv1.AlterTable, string, error) {
 		p.Table, p.Namespace = t.Name, namespace
-		if err := d.checkPolicy(id, t, &p); err != nil {
+		if err := d.checkPolicy(ctx, id, t, &p); err != nil {
 			return nil, "", err
 		}
 		return &catalogv1.AlterTable{Change: &catalogv1.AlterTable_CreatePolicy{CreatePolicy: catalog.PolicyToProto(&p)}}, "Policy \"" + p.Name + "\" created on " + t.QualifiedName(), nil
@@ -52,7 +52,7 @@ func (d *DDL) AlterPolicy(ctx context.Context, id catalog.Identity, namespace st
 			if s.Check != nil {
 				p.Check, p.CheckFormerNamespaces = *s.Check, nil
 			}
-			if err := d.checkPolicy(id, t, &p); err != nil {
+			if err := d.checkPolicy(ctx, id, t, &p); err != nil {
 				return nil, "", err
 			}
 		}
@@ -102,11 +102,11 @@ func (d *DDL) changePolicies(ctx context.Context, id catalog.Identity, namespace
 
 // checkPolicy refuses a policy that could not be applied. Its author needs to be able to read the tables that its subqueries read: what others see of this one
 // would tell of them.
-func (d *DDL) checkPolicy(id catalog.Identity, t *catalog.Table, p *catalog.Policy) error {
+func (d *DDL) checkPolicy(ctx context.Context, id catalog.Identity, t *catalog.Table, p *catalog.Policy) error {
 	if t.Kind != catalog.SharedTable {
 		return dberr.New(dberr.InvalidOperation, "policies are for SHARED tables: in %s every user has rows of their own", t.QualifiedName())
 	}
-	reads, err := rowpolicy.Check(d.Catalog.State(), t, p)
+	reads, typed, err := rowpolicy.Check(d.Catalog.State(), t, p)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,23 @@ func (d *DDL) checkPolicy(id catalog.Identity, t *catalog.Table, p *catalog.Poli
 			return err
 		}
 	}
+	if typed {
+		return d.useFormat(ctx, catalog.FormatExpressions)
+	}
 	return nil
+}
+
+// useFormat ends the possibility of a downgrade, or fails while an older storage node is registered. A policy is stored
+// as text, so its own command does not show that it needs a format.
+func (d *DDL) useFormat(ctx context.Context, format uint32) error {
+	view := d.Catalog
+	if view.IsDraft() {
+		view = view.Base()
+	}
+	own := requestid.From(ctx).Derive([]byte("use format"))
+	_, err := view.Apply(ctx, &catalogv1.Command{RequestId: own[:], TimeUs: d.Now().UnixMicro(),
+		Command: &catalogv1.Command_UseFormat{UseFormat: &catalogv1.UseFormat{Format: format}}})
+	return err
 }
 
 // checkRoles refuses names that are neither roles nor accounts.

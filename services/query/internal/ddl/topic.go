@@ -100,7 +100,7 @@ func (d *DDL) AlterTopic(ctx context.Context, id catalog.Identity, namespace str
 		}
 		source := &catalogv1.TopicSource{TableId: t.ID, Operation: s.Add.Operation, Payload: s.Add.Payload, Condition: s.Add.Condition}
 		if s.Add.Condition != "" {
-			if source.Filter, _, err = rowpolicy.RowCondition(t, s.Add.Condition, "a topic", false); err != nil {
+			if source.Filter, _, err = rowpolicy.RowCondition(d.Catalog.State(), t, s.Add.Condition, "a topic"); err != nil {
 				return "", err
 			}
 		}

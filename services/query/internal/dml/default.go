@@ -7,6 +7,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
@@ -71,6 +72,8 @@ func (w *Writer) generated(env *plan.Env, c *catalog.Column) (datum.Datum, error
 		return newULID(w)
 	case catalog.DefaultCurrentUser:
 		return datum.Text(env.Identity.UserID), nil
+	case catalog.DefaultExpression, catalog.DefaultVolatile:
+		return predicate.Default(c, &predicate.Env{NowUS: env.NowUS, UserID: env.Identity.UserID, Role: env.Identity.Role, IDs: w.NextID})
 	}
 	return datum.Null, dberr.New(dberr.Unsupported, "column '%s' has a DEFAULT of a kind this version does not know", c.Name)
 }

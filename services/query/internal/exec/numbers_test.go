@@ -20,7 +20,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/expression"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 )
 
 // numberAnswersFile holds expressions and what PostgreSQL 15 answers to them, a line each: the row, the expression, the answer.
@@ -161,11 +161,11 @@ type valuesByID []datum.Datum
 
 func (r valuesByID) Column(id uint32) datum.Datum { return r[id-1] }
 
-// evaluate computes an expression as a filter of the storage role, an UPDATE and a subscription do.
+// evaluate computes an expression as a constraint, a policy and a subscription do.
 func evaluate(t *testing.T, table *catalog.Table, a numberAnswer) (string, error) {
 	tree := parse(t, "SELECT "+a.expr).Tree
 	value := tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal()
-	e, err := expression.ToPredicate(value, expression.Scope{Table: table, Tree: tree})
+	e, err := bind.RowScope{Row: bind.Row{Table: table}, Source: tree, Clause: "a filter"}.Expr(value)
 	if err != nil {
 		return "", err
 	}

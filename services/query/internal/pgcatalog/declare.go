@@ -21,6 +21,7 @@ type body func(s *Session, args []datum.Datum) (datum.Datum, error)
 // declare registers a function with all its arguments, and without each of the last optional ones.
 func declare(name string, result types.Type, optional int, f builtin.Function, args ...types.Type) {
 	f.Name, f.Result, f.Volatility = name, result, builtin.Stable
+	f.NeedsSession = true // only the query role links these declarations
 	for n := len(args) - optional; n <= len(args); n++ {
 		f.Args = args[:n]
 		builtin.Register(f)
@@ -41,6 +42,11 @@ func asks(answer body) builtin.Function {
 	}}
 }
 
+func internal(f builtin.Function) builtin.Function {
+	f.Internal = true
+	return f
+}
+
 // lookupBytes counts a lookup in the catalog as the work of reading so many bytes.
 const lookupBytes = 16 << 10
 
@@ -56,8 +62,8 @@ func always(result datum.Datum) builtin.Function {
 var oid, object, text, boolean = types.Int8, types.Any, types.Text, types.Bool
 
 func init() {
-	declare("reg_in", oid, 0, asks(readObject), text, text, boolean)
-	declare("reg_out", text, 0, asks(objectText), text, oid)
+	declare("reg_in", oid, 0, internal(asks(readObject)), text, text, boolean)
+	declare("reg_out", text, 0, internal(asks(objectText)), text, oid)
 	declare("pg_get_userbyid", text, 0, asks(ownerName), oid)
 	formatType := asks(formattedType)
 	formatType.CalledOnNull = true
@@ -66,6 +72,7 @@ func init() {
 	declare("pg_get_constraintdef", text, 1, asks(constraintDefinition), oid, boolean)
 	declare("pg_get_viewdef", text, 1, asks(viewDefinition), object, types.Any)
 	declare("pg_table_is_visible", boolean, 0, asks(tableIsVisible), oid)
+	declare("pg_type_is_visible", boolean, 0, asks(typeIsVisible), oid)
 	declare("current_setting", text, 1, asks(currentSetting), text, boolean)
 	declare("pg_backend_pid", types.WideInt4, 0, asks(backendPID))
 	declare("current_schemas", types.ArrayOf(text), 0, asks(currentSchemas), boolean)
@@ -95,7 +102,7 @@ func init() {
 }
 
 func declareMissingObjects() {
-	for _, kind := range []string{"type", "statistics_obj", "conversion", "collation", "function"} {
+	for _, kind := range []string{"statistics_obj", "conversion", "collation", "function"} {
 		declare("pg_"+kind+"_is_visible", boolean, 0, always(datum.Bool(true)), object)
 	}
 	declare("has_type_privilege", boolean, 1, always(datum.Bool(true)), object, object, object)
@@ -106,8 +113,7 @@ func declareMissingObjects() {
 	for _, name := range []string{"obj_description", "col_description", "shobj_description", "pg_get_triggerdef", "pg_get_ruledef", "pg_get_serial_sequence"} {
 		declare(name, text, 1, always(datum.Null), object, types.Any)
 	}
-	for _, name := range []string{"pg_get_partkeydef", "pg_get_functiondef", "pg_get_function_result", "pg_get_function_arguments",
-		"pg_get_function_identity_arguments", "pg_get_statisticsobjdef_columns", "pg_database_size"} {
+	for _, name := range []string{"pg_get_partkeydef", "pg_get_functiondef", "pg_get_statisticsobjdef_columns", "pg_database_size"} {
 		declare(name, text, 0, always(datum.Null), object)
 	}
 }
@@ -115,7 +121,7 @@ func declareMissingObjects() {
 // declareVectors registers the functions by which clients number the columns of an index.
 func declareVectors() {
 	builtin.Register(builtin.Function{
-		Name: "vector_subscripts", Args: builtin.Args(types.AnyArray, types.Int8), Result: types.Int8,
+		Name: "vector_subscripts", Internal: true, Args: builtin.Args(types.AnyArray, types.Int8), Result: types.Int8,
 		Rows: func(_ *builtin.Call, args []datum.Datum) (builtin.Iterator, error) {
 			n := int64(-1) // an int2vector starts at 0
 			return func() (datum.Datum, bool, error) {

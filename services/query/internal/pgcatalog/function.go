@@ -17,7 +17,7 @@ func ownerName(s *Session, a []datum.Datum) (datum.Datum, error) {
 	return datum.Text(s.userName(a[0].AsInt())), nil
 }
 
-func formattedType(_ *Session, a []datum.Datum) (datum.Datum, error) {
+func formattedType(s *Session, a []datum.Datum) (datum.Datum, error) {
 	if a[0].IsNull() {
 		return datum.Null, nil
 	}
@@ -25,7 +25,7 @@ func formattedType(_ *Session, a []datum.Datum) (datum.Datum, error) {
 	if !a[1].IsNull() {
 		modifier = a[1].AsInt()
 	}
-	return datum.Text(formatType(uint32(a[0].AsInt()), modifier)), nil
+	return datum.Text(s.formatType(uint32(a[0].AsInt()), modifier)), nil
 }
 
 func viewDefinition(s *Session, a []datum.Datum) (datum.Datum, error) {
@@ -144,7 +144,7 @@ func readObject(s *Session, a []datum.Datum) (datum.Datum, error) {
 		}
 		code, what = dberr.TableNotFound, "relation"
 	case regType:
-		oid = typeNamed(text)
+		oid = s.typeNamed(text)
 	case regNamespace:
 		oid, code, what = s.schemaOID(name), dberr.NamespaceNotFound, "schema"
 	case regRole:
@@ -234,7 +234,7 @@ func objectText(s *Session, a []datum.Datum) (datum.Datum, error) {
 			}
 		}
 	case regType:
-		if text = formatType(uint32(oid), noModifier); text == "???" {
+		if text = s.formatType(uint32(oid), noModifier); text == "???" {
 			text = ""
 		}
 	case regNamespace:

@@ -6,7 +6,6 @@ import (
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
 
@@ -92,14 +91,6 @@ func (s *Session) databases(r *rows) error {
 		if folded != ast.Catalog {
 			add(nameOID(folded), n.Name, n.CreatedBy)
 		}
-	}
-	return nil
-}
-
-// functions names the functions that there are. Their types are not listed: most take several.
-func (s *Session) functions(r *rows) error {
-	for name, kind := range bind.Functions() {
-		r.add("oid", nameOID(name), "proname", name, "pronamespace", pgCatalogOID, "proowner", ownerOID, "prokind", kind, "provolatile", "s", "proparallel", "s")
 	}
 	return nil
 }

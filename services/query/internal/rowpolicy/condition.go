@@ -13,7 +13,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/expression"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
@@ -98,22 +98,24 @@ func (r *Rules) bind(state *catalogview.State, t *catalog.Table) (*bound, error)
 	return b, nil
 }
 
-// Check binds a policy that is to be made, and returns the tables that it reads.
-func Check(state *catalogview.State, t *catalog.Table, p *catalog.Policy) (reads []*catalog.Table, err error) {
+// Check binds a policy that is to be made, and returns the tables that it reads. typed says that released versions cannot
+// evaluate it.
+func Check(state *catalogview.State, t *catalog.Table, p *catalog.Policy) (reads []*catalog.Table, typed bool, err error) {
 	using, check := sqlfront.PolicyConditions(t, p)
 	for _, text := range []string{using, check} {
 		c, err := newCondition(state, t, p, text)
 		if err != nil { // its place is one in the condition, not in the statement
-			return nil, dberr.New(dberr.CodeOf(err), "policy \"%s\": %w", p.Name, err)
+			return nil, false, dberr.New(dberr.CodeOf(err), "policy \"%s\": %w", p.Name, err)
 		}
 		if c == nil {
 			continue
 		}
+		typed = typed || catalog.HasTypedCall(c.expr)
 		for _, m := range c.members {
-			reads = append(reads, m.table)
+			reads, typed = append(reads, m.table), typed || catalog.HasTypedCall(m.filter)
 		}
 	}
-	return reads, nil
+	return reads, typed, nil
 }
 
 // newCondition reads a condition; nil when there is none.
@@ -125,7 +127,8 @@ func newCondition(state *catalogview.State, t *catalog.Table, p *catalog.Policy,
 	if err != nil {
 		return nil, err
 	}
-	b := &binder{state: state, namespace: p.Namespace, scope: expression.Scope{Table: t, Tree: tree}}
+	b := &binder{state: state, namespace: p.Namespace, scope: bind.RowScope{Input: bind.Input{State: state, Namespace: t.Namespace},
+		Row: bind.Row{Table: t}, Source: tree, Clause: "the condition of a policy"}}
 	if p.Table != t.Name {
 		b.scope.Alias = p.Table
 	}
@@ -141,7 +144,7 @@ func newCondition(state *catalogview.State, t *catalog.Table, p *catalog.Policy,
 type binder struct {
 	state     *catalogview.State
 	namespace string
-	scope     expression.Scope
+	scope     bind.RowScope
 	members   []*member
 }
 
@@ -162,22 +165,14 @@ func (b *binder) condition(n *ast.Node, negated bool) (*exprv1.Expr, error) {
 	if link := n.GetSubLink(); link != nil {
 		return b.subquery(link, negated)
 	}
-	if at := subqueryIn(n); at != nil {
+	if at := bind.FindSubquery(n); at != nil {
 		return nil, b.unsupported(at.GetLocation(), "a subquery inside of an expression; write value IN (SELECT …) or EXISTS (SELECT …)")
 	}
-	return b.expr(n, b.scope)
+	return b.scope.Expr(n)
 }
 
 func (b *binder) unsupported(location int32, what string) error {
-	return b.scope.Tree.ErrorAt(dberr.Unsupported, location, "the condition of a policy cannot contain %s", what)
-}
-
-func (b *binder) expr(n *ast.Node, s expression.Scope) (*exprv1.Expr, error) {
-	e, err := expression.ToPredicate(n, s)
-	if dberr.Is(err, dberr.Unsupported) {
-		return nil, dberr.New(dberr.Unsupported, "the condition of a policy cannot contain this: %w", err)
-	}
-	return e, err
+	return b.scope.Source.ErrorAt(dberr.Unsupported, location, "the condition of a policy cannot contain %s", what)
 }
 
 // sample is the condition as it will be, with NULL in the place of what subqueries return.
@@ -188,7 +183,7 @@ func (c *condition) sample() *exprv1.Expr {
 			return falsehood
 		}
 		column, _ := m.table.AnyColumn(m.column)
-		return predicate.Call("=", value, predicate.Cast(predicate.Literal(datum.Null), column.Type))
+		return predicate.Call("=", value, predicate.Null(column))
 	}, predicate.Call)
 }
 
@@ -241,7 +236,7 @@ func copied(e *exprv1.Expr, by func(i int, value *exprv1.Expr) *exprv1.Expr, joi
 
 // withoutWrapping copies an expression without the subqueries that only wrap a value: (SELECT CURRENT_USER) is what others are told to write for speed.
 func withoutWrapping(n *ast.Node) *ast.Node {
-	if subqueryIn(n) == nil {
+	if bind.FindSubquery(n) == nil {
 		return n
 	}
 	n = ast.Clone(n)
@@ -266,30 +261,15 @@ func onlyValue(q *pg.SelectStmt) *ast.Node {
 	return q.GetTargetList()[0].GetResTarget().GetVal()
 }
 
-// subqueryIn finds a subquery in an expression.
-func subqueryIn(n *ast.Node) (found *pg.SubLink) {
-	ast.Walk(n, func(m proto.Message) bool {
-		if link, ok := m.(*pg.SubLink); ok && found == nil {
-			found = link
-		}
-		return found == nil
-	})
-	return found
-}
-
-// RowCondition binds the condition of a topic or constraint, which is one on the rows of a table, as those of policies are, but without subqueries. columns are
-// those that it names. of says in errors what has the condition.
-// patterns allows regular expressions.
-func RowCondition(t *catalog.Table, text, of string, patterns bool) (condition *exprv1.Expr, columns []uint32, err error) {
+// RowCondition binds the condition of a topic or a constraint. It is one on the rows of a table, as that of a policy is,
+// but without subqueries. columns are those that it names. of says in errors what has the condition.
+func RowCondition(state *catalogview.State, t *catalog.Table, text, of string) (condition *exprv1.Expr, columns []uint32, err error) {
 	tree, err := sqlfront.ParseCondition(text)
 	if err != nil {
 		return nil, nil, err
 	}
-	e, err := expression.ToPredicate(tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal(), expression.Scope{Table: t, Tree: tree, Patterns: patterns})
-	if err != nil {
-		return nil, nil, dberr.New(dberr.CodeOf(err), "the condition of %s: %w", of, err)
-	}
-	p, err := predicate.CompileFilter(e, t)
+	scope := bind.RowScope{Input: bind.Input{State: state, Namespace: t.Namespace}, Row: bind.Row{Table: t}, Source: tree, Clause: of}
+	e, p, err := scope.Condition(tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal())
 	if err != nil {
 		return nil, nil, dberr.New(dberr.CodeOf(err), "the condition of %s: %w", of, err)
 	}

@@ -1,8 +1,5 @@
 package rowpolicy
 
-// Policies give privileges by the name of an account. This file finds the places where they read it, for the time when
-// a new account takes the name of an erased one.
-
 import (
 	"slices"
 
@@ -12,6 +9,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
+
+// Policies give privileges by the name of an account. This file finds the places where they read it, for the time when
+// a new account takes the name of an erased one.
 
 // NameTest is a part of a policy whose result for a row depends on CURRENT_USER.
 type NameTest struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/expression"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 )
 
 // member is a subquery on one table: SELECT column FROM table WHERE filter. column is 0 when only matters whether there is a row.
@@ -57,7 +57,7 @@ func (b *binder) subquery(link *pg.SubLink, negated bool) (*exprv1.Expr, error) 
 		return nil, b.unsupported(at, "a subquery whose result is not one column of its table")
 	}
 	if len(links) == 0 {
-		value, err := b.expr(link.GetTestexpr(), b.scope)
+		value, err := b.scope.Expr(link.GetTestexpr())
 		m.column = column
 		return b.add(m, value), err
 	}
@@ -71,7 +71,7 @@ func (b *binder) subquery(link *pg.SubLink, negated bool) (*exprv1.Expr, error) 
 func (b *binder) exists(m *member, links []correlation, at int32) (*exprv1.Expr, error) {
 	var outer []correlation
 	for _, l := range links {
-		value, err := b.expr(l.value, b.scope)
+		value, err := b.scope.Expr(l.value)
 		if err != nil {
 			return nil, err
 		}
@@ -88,7 +88,7 @@ func (b *binder) exists(m *member, links []correlation, at int32) (*exprv1.Expr,
 	case 0:
 		return b.add(m, nil), nil
 	case 1:
-		value, err := b.expr(outer[0].value, b.scope)
+		value, err := b.scope.Expr(outer[0].value)
 		if err != nil {
 			return nil, err
 		}
@@ -130,22 +130,24 @@ func (b *binder) inner(q *pg.SelectStmt, at int32) (s innerScope, err error) {
 	}
 	switch {
 	case !ok:
-		return s, b.scope.Tree.ErrorAt(dberr.TableNotFound, v.GetLocation(), "relation \"%s.%s\" does not exist", namespace, v.GetRelname())
+		return s, b.scope.Source.ErrorAt(dberr.TableNotFound, v.GetLocation(), "relation \"%s.%s\" does not exist", namespace, v.GetRelname())
 	case t.Kind != catalog.SharedTable || t.Partitioned():
 		return s, b.unsupported(v.GetLocation(), t.QualifiedName()+": its subqueries read SHARED tables that are not partitioned")
 	}
-	return innerScope{Scope: expression.Scope{Table: t, Alias: v.GetAlias().GetAliasname(), Tree: b.scope.Tree}}, nil
+	s.RowScope = b.scope
+	s.Row = bind.Row{Table: t, Alias: v.GetAlias().GetAliasname()}
+	return s, nil
 }
 
 // where divides the condition of a subquery into what is about its own table, which becomes m.filter, and the columns that equal values of the outer row.
 func (b *binder) where(m *member, inner innerScope, where *ast.Node) (links []correlation, err error) {
 	for _, c := range ast.Conjuncts(where) {
 		c = withoutWrapping(c)
-		if at := subqueryIn(c); at != nil {
+		if at := bind.FindSubquery(c); at != nil {
 			return nil, b.unsupported(at.GetLocation(), "a subquery inside of a subquery")
 		}
 		if !inner.namesOuter(c) {
-			e, err := b.expr(c, inner.Scope)
+			e, err := inner.Expr(c)
 			if err != nil {
 				return nil, err
 			}
@@ -178,7 +180,7 @@ type correlation struct {
 }
 
 // innerScope is what names mean in a subquery: its own columns come first.
-type innerScope struct{ expression.Scope }
+type innerScope struct{ bind.RowScope }
 
 // owns reports whether a column is one of the subquery's table.
 func (s innerScope) owns(ref *pg.ColumnRef) bool {
@@ -217,7 +219,7 @@ func (s innerScope) column(n *ast.Node) uint32 {
 	if ref == nil || !s.owns(ref) {
 		return 0
 	}
-	e, err := expression.ToPredicate(n, s.Scope)
+	e, err := s.Expr(n)
 	if err != nil {
 		return 0
 	}

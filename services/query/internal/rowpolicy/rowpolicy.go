@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/golang-lru/v2"
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
@@ -91,6 +91,8 @@ func CheckFollowable(state *catalogview.State, t *catalog.Table, seen *Seen) err
 type Writes struct {
 	// Using says which rows that are there the statement may change; nil: all.
 	Using *predicate.Program
+	// Filter is the condition of Using, for a leader that finds the rows itself.
+	Filter *exprv1.Expr
 	// Checks are what the policies demand of new rows.
 	Checks []*storagev1.RowCheck
 }
@@ -119,7 +121,8 @@ func (r *Rules) Writes(ctx context.Context, c Caller, t *catalog.Table, command 
 		if err != nil {
 			return w, err
 		}
-		if w.Using, err = predicate.CompileFilter(predicate.And(seen, using), t); err != nil {
+		w.Filter = predicate.And(seen, using)
+		if w.Using, err = predicate.CompileFilter(w.Filter, t); err != nil {
 			return w, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/expression"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 )
 
 // aggregates are those that can be kept: a row can be taken away from them again.
@@ -53,8 +53,8 @@ func functionName(f *pg.FuncCall) string {
 var refusedByOldNodes = predicate.Call("a result that is kept")
 
 // keep makes plan one of a kept result.
-func keep(plan *queryv1.SubscriptionPlan, t *catalog.Table, s expression.Scope) error {
-	stmt := s.Tree.Stmt.GetSelectStmt()
+func keep(plan *queryv1.SubscriptionPlan, t *catalog.Table, s bind.RowScope) error {
+	stmt := s.Source.Stmt.GetSelectStmt()
 	if t.Kind == catalog.StreamTable {
 		return notKept("the rows of a STREAM table expire without a change")
 	}
@@ -83,7 +83,7 @@ func notKept(why string) error {
 }
 
 // first binds ORDER BY … LIMIT. Without ORDER BY the order is that of the primary key, as in a SELECT.
-func first(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) (*queryv1.FirstRows, error) {
+func first(stmt *pg.SelectStmt, t *catalog.Table, s bind.RowScope) (*queryv1.FirstRows, error) {
 	limit, ok := stmt.GetLimitCount().GetAConst().GetVal().(*pg.A_Const_Ival)
 	if !ok || limit.Ival.GetIval() < 1 {
 		return nil, dberr.New(dberr.InvalidSQL, "the LIMIT of a subscription is a number above 0")
@@ -98,7 +98,7 @@ func first(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) (*queryv1.
 		if by.GetNode().GetColumnRef() == nil || len(by.GetUseOp()) > 0 {
 			return nil, notKept("ORDER BY anything other than columns is not supported yet")
 		}
-		e, err := expression.ToPredicate(by.GetNode(), s)
+		e, err := s.Expr(by.GetNode())
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +116,7 @@ func first(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) (*queryv1.
 }
 
 // columns binds a SELECT with groups.
-func columns(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) ([]*queryv1.ResultColumn, error) {
+func columns(stmt *pg.SelectStmt, t *catalog.Table, s bind.RowScope) ([]*queryv1.ResultColumn, error) {
 	by, err := groupBy(stmt, t, s)
 	if err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ type grouping struct {
 }
 
 // groupBy binds GROUP BY: expressions, names of the SELECT list, and positions in it.
-func groupBy(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) ([]*grouping, error) {
+func groupBy(stmt *pg.SelectStmt, t *catalog.Table, s bind.RowScope) ([]*grouping, error) {
 	if stmt.GetGroupDistinct() {
 		return nil, notKept("GROUP BY DISTINCT is not supported yet")
 	}
@@ -162,7 +162,7 @@ func groupBy(stmt *pg.SelectStmt, t *catalog.Table, s expression.Scope) ([]*grou
 		if n.GetGroupingSet() != nil {
 			return nil, notKept("GROUPING SETS, ROLLUP and CUBE are not supported yet")
 		}
-		e, p, err := bind(meant(n, stmt.GetTargetList(), t), t, s)
+		e, p, err := compile(meant(n, stmt.GetTargetList(), t), t, s)
 		if err != nil {
 			return nil, err
 		}
@@ -198,12 +198,12 @@ func meant(n *pg.Node, targets []*pg.Node, t *catalog.Table) *pg.Node {
 	return n
 }
 
-// bind converts an expression over rows and checks its types.
-func bind(n *pg.Node, t *catalog.Table, s expression.Scope) (*exprv1.Expr, *predicate.Program, error) {
+// compile binds an expression over rows and checks its types.
+func compile(n *pg.Node, t *catalog.Table, s bind.RowScope) (*exprv1.Expr, *predicate.Program, error) {
 	if a, ok := aggregateOf(n); ok {
 		return nil, nil, dberr.New(dberr.InvalidSQL, "aggregate functions are not allowed here: %s", a)
 	}
-	e, err := expression.ToPredicate(n, s)
+	e, err := s.Expr(n)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -215,15 +215,15 @@ func bind(n *pg.Node, t *catalog.Table, s expression.Scope) (*exprv1.Expr, *pred
 }
 
 // column binds one item of the SELECT list.
-func column(target *pg.ResTarget, by []*grouping, s expression.Scope) (*queryv1.ResultColumn, error) {
+func column(target *pg.ResTarget, by []*grouping, s bind.RowScope) (*queryv1.ResultColumn, error) {
 	if a, ok := aggregateOf(target.GetVal()); ok {
 		return aggregate(a, target.GetVal().GetFuncCall(), s.Table, s)
 	}
 	if f := target.GetVal().GetFuncCall(); f.GetOver() != nil {
 		return nil, refused("a window function: one change may alter the value of every row")
 	}
-	e, _, err := bind(target.GetVal(), s.Table, s)
-	if dberr.Is(err, dberr.Unsupported) {
+	e, _, err := compile(target.GetVal(), s.Table, s)
+	if dberr.Is(err, dberr.Unsupported) || dberr.FieldOf(err, dberr.FieldState) == "42803" { // an aggregate within an expression
 		return nil, dberr.New(dberr.Unsupported, "%s: %w", wantedItem, err)
 	}
 	if err != nil {
@@ -249,14 +249,14 @@ func nameOf(n *pg.Node) string {
 	return functionName(n.GetFuncCall())
 }
 
-func aggregate(a queryv1.Aggregate, f *pg.FuncCall, t *catalog.Table, s expression.Scope) (*queryv1.ResultColumn, error) {
+func aggregate(a queryv1.Aggregate, f *pg.FuncCall, t *catalog.Table, s bind.RowScope) (*queryv1.ResultColumn, error) {
 	name := strings.ToUpper(functionName(f))
 	if len(f.GetAggOrder()) > 0 || f.GetAggWithinGroup() || f.GetFuncVariadic() {
 		return nil, notKept("this form of " + name + " is not supported")
 	}
 	out := &queryv1.ResultColumn{Aggregate: a, Type: catalog.TypeToProto(catalog.Type{Kind: catalog.BigInt})}
 	if f.GetAggFilter() != nil {
-		e, p, err := bind(f.GetAggFilter(), t, s)
+		e, p, err := compile(f.GetAggFilter(), t, s)
 		if err != nil {
 			return nil, err
 		}
@@ -271,7 +271,7 @@ func aggregate(a queryv1.Aggregate, f *pg.FuncCall, t *catalog.Table, s expressi
 	if len(f.GetArgs()) != 1 {
 		return nil, dberr.New(dberr.InvalidSQL, "%s takes one argument, not %d", name, len(f.GetArgs()))
 	}
-	e, p, err := bind(f.GetArgs()[0], t, s)
+	e, p, err := compile(f.GetArgs()[0], t, s)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@
 package subscriptionplan
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -24,7 +25,7 @@ import (
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/expression"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
@@ -67,17 +68,11 @@ func (p *Planner) Bind(ctx context.Context, id catalog.Identity, namespace strin
 	if err := access.Can(id.Role, access.Subscribe); err != nil {
 		return nil, err
 	}
-	withLists, err := sqlfront.WithArrays(s, nil, p.Limits) // id = ANY('{1,2}')
-	if err != nil {
-		return nil, err
-	}
-	s = withLists.(*sqlfront.Select)
 	state := p.Catalog.State()
 	tree, views, err := viewquery.Merged(state, namespace, s.Tree)
 	if err != nil {
 		return nil, err
 	}
-	s = &sqlfront.Select{Source: s.Source, Tree: tree, Declared: s.Declared}
 	stmt := tree.Stmt.GetSelectStmt()
 	if err := checkForm(stmt); err != nil {
 		return nil, ofView(err, views)
@@ -87,16 +82,15 @@ func (p *Planner) Bind(ctx context.Context, id catalog.Identity, namespace strin
 		return nil, dberr.New(dberr.Unsupported, "a live query of view %s can be SELECT * FROM %s only, as the view is more than columns and a condition of one table",
 			catalog.ViewName(v), catalog.ViewName(v))
 	}
-	if ref.GetSchemaname() != "" {
-		namespace = ref.GetSchemaname()
-	}
-	t, err := p.table(state, id, namespace, ref.GetRelname())
+	t, err := p.table(state, id, cmp.Or(ref.GetSchemaname(), namespace), ref.GetRelname())
 	if err != nil {
 		return nil, err
 	}
 	plan := &queryv1.SubscriptionPlan{Identity: catalog.IdentityToProto(id), TableId: t.ID,
 		SchemaVersion: t.SchemaVersion, Sql: text, Namespace: t.Namespace, Table: t.Name, CatalogVersion: state.Version}
-	if plan.Filter, err = filter(t, s, alias(ref)); err != nil {
+	scope := bind.RowScope{Input: bind.Input{State: state, Namespace: namespace, Identity: id}, Row: bind.Row{Table: t, Alias: alias(ref)},
+		Source: tree, Clause: "a subscription"}
+	if plan.Filter, err = filter(scope); err != nil {
 		return nil, err
 	}
 	if err := p.applyPolicies(ctx, plan, id, t); err != nil {
@@ -108,7 +102,7 @@ func (p *Planner) Bind(ctx context.Context, id catalog.Identity, namespace strin
 		return nil, err
 	}
 	if isKept(stmt) {
-		return plan, ofView(keep(plan, t, expression.Scope{Table: t, Alias: alias(ref), Tree: s.Tree}), views)
+		return plan, ofView(keep(plan, t, scope), views)
 	}
 	plan.ColumnIds, err = projection(t, stmt.GetTargetList(), alias(ref))
 	return plan, ofView(err, views)
@@ -183,20 +177,14 @@ func locate(plan *queryv1.SubscriptionPlan, state *catalogview.State, id catalog
 
 // filter compiles WHERE once here, so that what the live role cannot evaluate is refused at once
 // instead of never matching.
-func filter(t *catalog.Table, s *sqlfront.Select, alias string) (*exprv1.Expr, error) {
-	where := s.Tree.Stmt.GetSelectStmt().GetWhereClause()
+func filter(s bind.RowScope) (*exprv1.Expr, error) {
+	where := s.Source.Stmt.GetSelectStmt().GetWhereClause()
 	if where == nil {
 		return nil, nil
 	}
-	e, err := expression.ToPredicate(where, expression.Scope{Table: t, Alias: alias, Tree: s.Tree})
+	e, _, err := s.Condition(where)
 	if err == nil {
-		_, err = predicate.CompileFilter(e, t)
-	}
-	if dberr.Is(err, dberr.Unsupported) {
-		return nil, dberr.New(dberr.Unsupported, "the condition of a subscription cannot contain this: %w", err)
-	}
-	if err == nil {
-		err = checkDeleted(e, t, s.Tree)
+		err = checkDeleted(e, s.Table, s.Source)
 	}
 	return e, err
 }

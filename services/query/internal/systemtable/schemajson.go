@@ -31,6 +31,7 @@ func columnsJSON(t *catalog.Table) (string, error) {
 		out = celljson.AppendJSONText(out, c.Name)
 		out = append(out, `,"column_comment":null,"data_type":`...)
 		out = append(out, c.Type.WireJSON()...)
+		out = appendEnumLabels(out, c.Type.Enum)
 		out = append(out, `,"default_value":`...)
 		var err error
 		if out, err = appendDefaultJSON(out, &c); err != nil {
@@ -42,6 +43,21 @@ func columnsJSON(t *catalog.Table) (string, error) {
 		out = append(out, `,"is_partition_key":false}`...)
 	}
 	return string(append(out, ']')), nil
+}
+
+// appendEnumLabels adds the field from which the TypeScript types of an enum column are generated.
+func appendEnumLabels(out []byte, enum catalog.EnumType) []byte {
+	if enum.IsZero() {
+		return out
+	}
+	out = append(out, `,"enum_labels":[`...)
+	for i, l := range enum.Labels() {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		out = celljson.AppendJSONText(out, l.GetLabel())
+	}
+	return append(out, ']')
 }
 
 func appendDefaultJSON(out []byte, c *catalog.Column) ([]byte, error) {
@@ -58,6 +74,8 @@ func appendDefaultJSON(out []byte, c *catalog.Column) ([]byte, error) {
 			return out, err
 		}
 		return append(out, '}'), nil
+	case catalog.DefaultExpression, catalog.DefaultVolatile:
+		return append(celljson.AppendJSONText(append(out, `{"Expression":`...), c.Default.Text), '}'), nil
 	}
 	return fmt.Appendf(out, `{"FunctionCall":{"name":"%s","args":[]}}`, defaultFunctions[c.Default.Kind]), nil
 }
@@ -73,6 +91,8 @@ func DefaultText(c *catalog.Column) (string, error) {
 			return "", err
 		}
 		return literalText(d, c.Type), nil
+	case catalog.DefaultExpression, catalog.DefaultVolatile:
+		return c.Default.Text, nil
 	}
 	return defaultFunctions[c.Default.Kind] + "()", nil
 }

@@ -98,6 +98,7 @@ func NewView(node Shards, readers *cold.Readers, cache *rowcache.Cache, partitio
 
 // Open takes the snapshot. The caller must call Close, also after an error.
 func (v *View) Open(ctx context.Context, options Options) error {
+	options.Env.Context = ctx
 	v.ctx, v.options, v.shards = ctx, options, v.shards[:0]
 	for i := range v.Partitions {
 		if p := &v.Partitions[i]; p.Table.Kind != catalog.StreamTable {

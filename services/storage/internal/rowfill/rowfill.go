@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	"github.com/kalamdb/kalamdb-go/internal/snowflake"
 )
@@ -23,6 +24,7 @@ import (
 type Filler struct {
 	Now  time.Time // the statement's time: NOW() is the same in all its rows
 	User string
+	Role catalog.Role
 	IDs  *snowflake.Generator
 	Rand io.Reader
 	// Rows is how many rows the statement has: their ids are taken together. 0 means that it is not known.
@@ -65,7 +67,7 @@ func (f *Filler) Backfill(t *catalog.Table, row *rowcodec.Row) (changed bool, er
 			continue
 		}
 		added := t.Columns[i]
-		added.Default = catalog.Default{Kind: added.Backfill}
+		added.Default = catalog.Default{Kind: added.Backfill, Expression: added.BackfillExpression}
 		d, err := f.defaultOf(&added)
 		if err != nil {
 			return false, err
@@ -117,8 +119,18 @@ func (f *Filler) computed(c *catalog.Column) (datum.Datum, error) {
 		return datum.Text(ulid.ULID(b).String()), err
 	case catalog.DefaultCurrentUser:
 		return datum.Text(f.User), nil
+	case catalog.DefaultExpression, catalog.DefaultVolatile:
+		return f.evaluate(c)
 	}
 	return datum.Null, dberr.New(dberr.Unsupported, "the default of column %s is of kind %d, which this version does not know", c.Name, kind)
+}
+
+func (f *Filler) evaluate(c *catalog.Column) (datum.Datum, error) {
+	d, err := predicate.Default(c, &predicate.Env{NowUS: f.Now.UnixMicro(), UserID: f.User, Role: f.Role, IDs: func() int64 { return int64(f.id()) }})
+	if err != nil {
+		return d, dberr.New(dberr.CodeOf(err), "DEFAULT of column '%s': %w", c.Name, err).With(dberr.FieldState, dberr.StateOf(err))
+	}
+	return d, nil
 }
 
 func (f *Filler) timeFor(c *catalog.Column) (datum.Datum, error) {
@@ -182,7 +194,12 @@ const dayMicros = 24 * 60 * 60 * 1_000_000
 
 // checkValue checks what the datum's kind alone does not promise.
 func checkValue(c *catalog.Column, d *datum.Datum) error {
-	switch c.Type.Kind {
+	switch c.Type.Kind.Physical() {
+	case catalog.Array:
+		return checkElements(c.Element(), *d)
+	case catalog.Enum:
+		_, err := datum.Label(*d, c.Type)
+		return err
 	case catalog.SmallInt:
 		if v := d.AsInt(); v != int64(int16(v)) {
 			return outOfRange(c)
@@ -208,6 +225,21 @@ func checkValue(c *catalog.Column, d *datum.Datum) error {
 	case catalog.Embedding:
 		if n := len(d.AsText()) / 4; n != int(c.Type.Dimension) {
 			return dberr.New(dberr.InvalidArgument, "column '%s' is %s: got %d elements", c.Name, c.Type, n)
+		}
+	}
+	return nil
+}
+
+func checkElements(c *catalog.Column, array datum.Datum) error {
+	for _, element := range array.Elements() {
+		if element.IsNull() {
+			continue
+		}
+		if element.Kind() != datum.KindOf(c.Type) {
+			return dberr.New(dberr.InvalidArgument, "column '%s' holds arrays of %s: got an element that is a %s", c.Name, c.Type, element.Kind())
+		}
+		if err := checkValue(c, &element); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -104,7 +104,7 @@ func (s *Server) plan(ctx context.Context, req *storagev1.ScanRequest) (*plan, e
 	if req.GetCatchUp() != storagev1.CatchUp_CATCH_UP_UNSPECIFIED && (t.Kind == catalog.StreamTable || req.GetAllUsers() && t.Kind.PerUser()) {
 		return nil, dberr.New(dberr.InvalidArgument, "scan: catch_up reads one user's rows, or those of a SHARED table")
 	}
-	p := &plan{req: req, table: t, user: req.GetUserId(), env: predicate.Env{NowUS: req.GetNowUs(),
+	p := &plan{req: req, table: t, user: req.GetUserId(), env: predicate.Env{Context: ctx, NowUS: req.GetNowUs(),
 		UserID: req.GetIdentity().GetUserId(), Role: catalog.Role(req.GetIdentity().GetRole())}}
 	if s.cfg.Long != nil {
 		p.work = s.cfg.Long.Begin(p.env.UserID)

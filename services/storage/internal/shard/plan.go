@@ -354,7 +354,11 @@ func (s *Shard) Complete(t *catalog.Table, user string, row *rowcodec.Row, n int
 }
 
 // Filler sets the defaults of the rows that an account writes now.
-func (s *Shard) Filler(id *catalogv1.Identity) rowfill.Filler { return s.filler(id.GetUserId()) }
+func (s *Shard) Filler(id *catalogv1.Identity) rowfill.Filler {
+	f := s.filler(id.GetUserId())
+	f.Role = catalog.Role(id.GetRole())
+	return f
+}
 
 func (s *Shard) filler(user string) rowfill.Filler {
 	return rowfill.Filler{Now: s.Now(), User: user, IDs: s.IDs, Rand: s.Rand}

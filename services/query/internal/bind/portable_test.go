@@ -1,4 +1,4 @@
-package expression
+package bind_test
 
 import (
 	"fmt"
@@ -8,18 +8,21 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
-// TestText runs testdata/*.txt. Commands:
+// TestPortable binds expressions, writes them as expr.v1 and reads them back. It runs testdata/portable/*.txt. Commands:
 //
-//	eval    one expression per line; prints its value by internal/predicate
+//	eval    one expression per line; prints its value, its type, and whether it needs typed calls
 //	terms   one condition on the table of evalTable per line; prints its terms, and the range of each column
-func TestText(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+func TestPortable(t *testing.T) {
+	datadriven.Walk(t, "testdata/portable", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			f := map[string]func(string) string{"eval": evalLine, "terms": termsLine}[d.Cmd]
 			if f == nil {
@@ -88,7 +91,11 @@ func evalRow() textRow {
 const evalNowUS = 1_749_981_600_000_000
 
 func evalLine(line string) string {
-	program, err := compileLine(line)
+	e, err := bindLine(line)
+	if err != nil {
+		return printError(err)
+	}
+	program, err := predicate.Compile(e, evalTable)
 	if err != nil {
 		return printError(err)
 	}
@@ -100,33 +107,27 @@ func evalLine(line string) string {
 	if t := program.Type(); t.Kind != 0 {
 		typ = t.String()
 	}
+	if catalog.HasTypedCall(e) {
+		typ += ", typed"
+	}
 	if d.IsNull() {
 		return "NULL " + typ
 	}
 	return fmt.Sprintf("%s %s", datum.FormatText(d, program.Type()), typ)
 }
 
-func compileLine(line string) (*predicate.Program, error) {
+func bindLine(line string) (*exprv1.Expr, error) {
 	statements, err := sqlfront.Parse("SELECT "+line, sqlfront.Limits{})
 	if err != nil {
 		return nil, err
 	}
 	tree := statements[0].(*sqlfront.Select).Tree
-	e, err := ToPredicate(tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal(), Scope{Table: evalTable, Tree: tree,
-		Params: []datum.Datum{datum.Int(7), datum.Text("2024-02-29"), datum.Null}})
-	if err != nil {
-		return nil, err
-	}
-	return predicate.Compile(e, evalTable)
+	scope := bind.RowScope{Input: bind.Input{State: &catalogview.State{}}, Row: bind.Row{Table: evalTable}, Source: tree, Clause: "a test"}
+	return scope.Expr(tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal())
 }
 
 func termsLine(line string) string {
-	statements, err := sqlfront.Parse("SELECT "+line, sqlfront.Limits{})
-	if err != nil {
-		return printError(err)
-	}
-	tree := statements[0].(*sqlfront.Select).Tree
-	e, err := ToPredicate(tree.Stmt.GetSelectStmt().GetTargetList()[0].GetResTarget().GetVal(), Scope{Table: evalTable, Tree: tree})
+	e, err := bindLine(line)
 	if err != nil {
 		return printError(err)
 	}
