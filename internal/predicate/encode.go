@@ -246,6 +246,7 @@ func (enc *encoder) asEquivalent(e *tree.Expr, name string, args []form) (out en
 		if dividend, cast := enc.castTo(args[0], types.DefaultNumeric); cast {
 			out.exact, ok = enc.call(name, dividend, args[1])
 		}
+	case e.Type.HasOwnScales() && len(args) == 2 && e.Args[1].Type.Is(types.Date): // whose epoch has no fraction
 	case name == "extract" || name == "date_part":
 		field := textForm(e.Args[0].Value.AsText())
 		if out.bare, ok = enc.call("extract", field, args[1]); !ok || out.bare.read.Type.Is(e.Type) {
@@ -277,14 +278,21 @@ func sameOperation(read, bound *tree.Expr) bool {
 		return false
 	case read.Op == tree.Fit:
 		return a.Modifier == b.Modifier
-	case read.Op == tree.ViaText:
-		return a.Is(b) && read.Args[0].Type.Is(bound.Args[0].Type) || a.Definition().Kind == datum.KindTimestamp
-	case read.Op != tree.Call:
+	case read.Op != tree.Call && read.Op != tree.ViaText:
 		return true
+	case usesOwnScales(bound):
+		return false
+	case read.Op == tree.ViaText:
+		return a.IgnoresOffset == b.IgnoresOffset && (a.Is(b) || isInstant(a)) && read.Args[0].Type.Is(bound.Args[0].Type)
 	case slices.ContainsFunc(read.Func.Args, func(t types.Type) bool { return t.Category() == types.CategoryPseudo }):
 		return read.Func == bound.Func && slices.EqualFunc(read.Args, bound.Args, func(x, y *tree.Expr) bool { return x.Type.Is(y.Type) })
 	}
 	return zoneless.Replace(read.Func.Signature()) == zoneless.Replace(bound.Func.Signature())
+}
+
+// usesOwnScales reports whether a node computes with numerics that each have their own scale. Released calls fix it.
+func usesOwnScales(e *tree.Expr) bool {
+	return e.Type.HasOwnScales() || slices.ContainsFunc(e.Args, func(arg *tree.Expr) bool { return arg.Type.HasOwnScales() })
 }
 
 // zoneless joins the signatures for the two timestamp types, which have the same values.

@@ -74,7 +74,7 @@ func (s scope) boundDefault(c *catalog.Column, e *sqlfront.Expression) (d catalo
 	}
 	// Released versions also convert a constant for which no assignment cast exists, such as '5'::text for an INT.
 	volatility, t := bound.Volatility(), bound.Expr.Type
-	if !t.Is(types.OfColumn(c)) && (volatility != builtin.Immutable || t.Base().IsEnum()) {
+	if !t.Is(types.Declared(c)) && (volatility != builtin.Immutable || t.Base().IsEnum()) {
 		return d, dberr.New(dberr.InvalidSQL, "the column is of type %s, but the expression is of type %s: cast it", c.TypeText(), t)
 	}
 	d = catalog.Default{Kind: catalog.DefaultExpression, Text: e.Text}

@@ -102,7 +102,10 @@ func first(stmt *pg.SelectStmt, t *catalog.Table, s bind.RowScope) (*queryv1.Fir
 		if err != nil {
 			return nil, err
 		}
-		if c, ok := t.AnyColumn(e.GetColumnId()); ok && c.Type.Kind == catalog.Embedding {
+		switch c, ok := t.AnyColumn(e.GetColumnId()); {
+		case !ok: // the stored value is converted first
+			return nil, notKept("ORDER BY a whole row or a NUMERIC without a precision is not supported yet")
+		case c.Type.Kind == catalog.Embedding:
 			return nil, dberr.New(dberr.InvalidSQL, "an %s has no order", c.Type)
 		}
 		descending := by.GetSortbyDir() == pg.SortByDir_SORTBY_DESC
@@ -277,6 +280,8 @@ func aggregate(a queryv1.Aggregate, f *pg.FuncCall, t *catalog.Table, s bind.Row
 	}
 	typ, ok := resultType(a, p.Type())
 	switch {
+	case p.Type().Kind == 0:
+		return nil, notKept(name + " of NULL, an INTERVAL, a computed array or a NUMERIC without a precision is not supported yet")
 	case !ok:
 		return nil, dberr.New(dberr.InvalidSQL, "%s of %s is not supported", name, p.Type())
 	case p.Type().Kind == catalog.Decimal && e.GetColumnId() == 0:
