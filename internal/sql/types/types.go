@@ -50,6 +50,11 @@ type Modifier struct {
 	// Exact marks a bigint or a double precision that is a numeric in PostgreSQL, such as extract(hour from x) or the
 	// average of integers. As with a numeric, its quotients have a fraction and halves are rounded away from zero.
 	Exact bool `json:"exact,omitempty"`
+	// Single marks the real that round or trunc returns. In the released dialect its sum, difference and product with an
+	// integer or a numeric are reals too.
+	Single bool `json:"single,omitempty"`
+	// Untyped marks a value that is always NULL and has not been given a type.
+	Untyped bool `json:"untyped,omitempty"`
 	// Fraction is n+1 for timestamp(n) and time(n) with fewer than six fractional digits, as in catalog.Modifier.
 	Fraction uint8 `json:"fraction,omitempty"`
 	// CatalogOID is the type of pg_catalog that a bigint, a text or an array stands for, such as name or regclass.

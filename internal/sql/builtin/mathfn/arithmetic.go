@@ -55,9 +55,8 @@ func (op Operator) declare(a, b types.Type) builtin.Function {
 	}
 	switch {
 	case f.Result.IsFloat():
-		single := f.Result.Is(types.Float4)
-		f.Eval = func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
-			return op.Floats(args[0].ToFloat(), args[1].ToFloat(), single)
+		f.Eval = func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+			return op.Floats(args[0].ToFloat(), args[1].ToFloat(), c.Result.ID == types.Float4.ID)
 		}
 	case f.Result.IsInteger():
 		f.Eval = func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {

@@ -36,7 +36,7 @@ func init() {
 				}
 			}
 		}
-		builtin.Register(builtin.Function{
+		builtin.Register(builtin.Function{Name: "bit_count", Args: builtin.Args(a), Result: types.Int8, Eval: countBits}, builtin.Function{
 			Name: "~", Args: builtin.Args(a), Result: a, ResultOf: likeFirstArgument, Engine: "(~ $1)",
 			Eval: func(_ *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 				return datum.Int(^args[0].AsInt()), nil
@@ -66,6 +66,12 @@ func bitOperator(name string, a, b types.Type, engine string, f func(x, y int64,
 			return datum.Int(f(args[0].AsInt(), args[1].AsInt(), uint(bits.Len64(uint64(most)))+1)), nil
 		},
 	}
+}
+
+// countBits counts the ones in the two's complement of an integer, at the width of its type.
+func countBits(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
+	_, most := datum.IntBounds(c.Args[0].IntegerKind())
+	return datum.Int(int64(bits.OnesCount64(uint64(args[0].AsInt()) & (uint64(most)<<1 | 1)))), nil
 }
 
 func isSmall(a builtin.Argument) bool {

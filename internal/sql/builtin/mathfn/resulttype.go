@@ -22,6 +22,10 @@ func (op Operator) resultType(a, b types.Type) types.Type {
 	switch {
 	case a.Is(types.Float4) && b.Is(types.Float4):
 		return types.Float4
+	case a.Single && !b.IsFloat() && !op.divides():
+		return a
+	case b.Single && !a.IsFloat() && !op.divides():
+		return b
 	case a.IsFloat() || b.IsFloat():
 		if a.IsFloat() && !a.Exact || b.IsFloat() && !b.Exact {
 			return types.Float8

@@ -57,6 +57,7 @@ func toWhole(name string, r datum.Rounding, aliases ...string) builtin.Function 
 func toDigits(name string, t types.Type, r datum.Rounding) builtin.Function {
 	f := builtin.Function{Name: name, Args: builtin.Args(t, types.Int4), Result: t}
 	if t.IsFloat() {
+		f.Result.Single = t.Is(types.Float4)
 		f.Eval = func(c *builtin.Call, args []datum.Datum) (datum.Datum, error) {
 			x, digits := args[0].AsFloat(), args[1].AsInt()
 			if c.Args[0].Exact {

@@ -116,7 +116,10 @@ func newBinder(ctx context.Context, in Input, source *ast.Tree) *binder {
 func Select(ctx context.Context, in Input, source *ast.Tree) (*Query, error) {
 	b := newBinder(ctx, in, source)
 	b.out = &Query{Plan: &tree.Plan{Version: tree.Version}, ParamTypes: make([]types.Type, len(in.Params))}
-	r, err := b.resolvedQuery(source.Stmt.GetSelectStmt(), nil)
+	r, err := b.query(source.Stmt.GetSelectStmt(), nil)
+	if err == nil {
+		err = b.resolveColumns(r.columns)
+	}
 	if err != nil {
 		return nil, err
 	}

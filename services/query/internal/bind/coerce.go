@@ -31,6 +31,9 @@ func relabel(e *tree.Expr, t types.Type) *tree.Expr {
 
 // resolved makes an expression of unknown type a text.
 func (b *binder) resolved(e *tree.Expr) (*tree.Expr, error) {
+	if e.Type.Untyped {
+		return relabel(e, untypedNull), nil
+	}
 	if isUnknown(e) {
 		return b.fromUnknown(e, types.Text)
 	}
@@ -281,6 +284,15 @@ func (b *binder) coerceAll(exprs []*tree.Expr, construct string) error {
 
 // unify converts expressions in place to one type with one modifier, as CASE, UNION and their kind need.
 func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err error) {
+	if !b.dialect.postgres && !slices.ContainsFunc(exprs, func(e *tree.Expr) bool { return !isNullLiteral(e) && !e.Type.Untyped }) {
+		for i := range exprs {
+			exprs[i] = relabel(exprs[i], untypedNull)
+		}
+		return untypedNull, nil
+	}
+	for i := range exprs {
+		exprs[i] = untypedAgain(exprs[i])
+	}
 	varchar := b.dialect.isVarchar(exprs)
 	if err := b.asDocuments(exprs); err != nil {
 		return t, err

@@ -110,7 +110,7 @@ func (d *dialect) computed(t types.Type) types.Type {
 		return d.numeric
 	case t.IsVarchar():
 		return types.Text
-	case t.IsInteger():
+	case t.IsInteger() || t.Single:
 		t.Modifier = types.Modifier{CatalogOID: t.CatalogOID}
 	}
 	return t
@@ -142,6 +142,8 @@ func (d *dialect) recurring(t types.Type) types.Type {
 	switch base := t.Base(); {
 	case d.postgres && base.Is(types.Numeric):
 		return withBase(t, d.numeric)
+	case t.Untyped:
+		return types.Int4
 	case base.IsVarchar():
 		return withBase(t, d.varchar)
 	case base.Is(types.Text):

@@ -29,7 +29,7 @@ func (b *binder) expr(s *scope, n *pg.Node) (*tree.Expr, error) {
 	if c := n.GetAConst(); c.GetSval() != nil {
 		b.literals[e] = c.GetLocation()
 	}
-	return e, nil
+	return untypedAgain(e), nil
 }
 
 func (b *binder) dispatch(s *scope, n *pg.Node) (*tree.Expr, error) {

@@ -46,6 +46,8 @@ func (b *binder) numberArguments(name string, written []*pg.Node, args []*tree.E
 	switch {
 	case (name == "round" || name == "trunc") && len(args) == 2 && isUnknown(args[0]):
 		args[0], err = b.fromUnknown(args[0], b.dialect.numeric)
+	case (name == "sum" || name == "min" || name == "max") && len(args) == 1 && isNullLiteral(args[0]):
+		args[0] = b.keepUntyped(args[0])
 	case name == "sum" && !b.dialect.postgres && len(args) == 1 && args[0].Type.Equal(types.Int8) && written[0].GetTypeCast() == nil:
 		if slots := tree.Outer(args[0]); !slots.Empty() && slots.Without(b.counters).Empty() {
 			args[0] = relabel(args[0], types.WideInt4.Computed())

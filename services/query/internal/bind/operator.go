@@ -58,7 +58,26 @@ func (b *binder) operator(name string, args ...*tree.Expr) (*tree.Expr, error) {
 	if op, ok := comparisons[name]; ok && len(args) == 2 {
 		return b.compare(op, args[0], args[1])
 	}
+	if len(args) == 2 && !b.dialect.postgres {
+		return b.releasedOperator(name, args[0], args[1])
+	}
 	return b.call(name, args...)
+}
+
+// releasedOperator binds the binary operators that type an untyped operand in their own way in the released dialect.
+func (b *binder) releasedOperator(name string, left, right *tree.Expr) (_ *tree.Expr, err error) {
+	switch {
+	case name == "-" && left.Type.Is(types.Time) && isUnknown(right):
+		if right, err = b.fromUnknown(right, types.Interval); err != nil {
+			return nil, err
+		}
+	case name != "+" && name != "-" && name != "*":
+	case left.Type.Is(types.Numeric) && isNullLiteral(right):
+		return b.keepUntyped(right), nil
+	case right.Type.Is(types.Numeric) && isNullLiteral(left):
+		return b.keepUntyped(left), nil
+	}
+	return b.call(name, left, right)
 }
 
 // compare binds a comparison, which exists for every type.

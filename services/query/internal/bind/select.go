@@ -14,11 +14,14 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
 
-// resolvedQuery binds a query whose columns of unknown type become text.
+// resolvedQuery binds a subquery whose columns of unknown type become text.
 func (b *binder) resolvedQuery(q *pg.SelectStmt, parent *scope) (*relation, error) {
 	r, err := b.query(q, parent)
 	if err != nil {
 		return nil, err
+	}
+	for _, c := range r.columns {
+		c.expr = b.keepUntyped(c.expr)
 	}
 	return r, b.resolveColumns(r.columns)
 }
