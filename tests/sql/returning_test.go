@@ -49,3 +49,23 @@ func TestReturningInPostgresForm(t *testing.T) {
 		t.Errorf("a large result has %d bytes in PostgreSQL's form, want Arrow: %v", len(rows), err)
 	}
 }
+
+// The leader only estimates the size of RETURNING. Near the limit it leaves the statement to the query role, which
+// measures the result before it writes.
+func TestReturningNearTheResultLimit(t *testing.T) {
+	c := cluster.Start(t)
+	run(t, c, root, "CREATE NAMESPACE app; CREATE USER TABLE app.t (id INT PRIMARY KEY, n INT)")
+	run(t, c, alice, "INSERT INTO t VALUES (1, 0)")
+	for _, sql := range []string{"UPDATE t SET n = n + 1 WHERE id = 1", "INSERT INTO t VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = t.n + 1"} {
+		for limit, refused := range map[uint64]bool{12_000: false, 8_000: true} {
+			_, err := c.Query().Execute(t.Context(), &queryv1.ExecuteRequest{Identity: catalog.IdentityToProto(alice), Namespace: "app",
+				Sql: sql + " RETURNING repeat('x', 10000)", MaxBytes: limit})
+			if refused && !dberr.Is(err, dberr.LimitExceeded) || !refused && err != nil {
+				t.Errorf("%s with %d bytes: %v", sql, limit, err)
+			}
+		}
+	}
+	if got := resultText(t, run(t, c, alice, "SELECT n FROM t")); got != "n:INT\n2\n" {
+		t.Errorf("after two statements that fit: %q", got)
+	}
+}

@@ -23,7 +23,7 @@ func (b *writeBinder) returning(s *scope, list []*pg.Node) error {
 	defer s.level.enter("RETURNING")()
 	s.level.showsSystem = !b.Declared
 	written, slots := b.rowItem(s, b.alias, true)
-	columns, err := b.targets(s.with(names{items: []*item{written}, columns: written.columns}), b.withSmallParams(list))
+	columns, err := b.returnedColumns(s.with(names{items: []*item{written}, columns: written.columns}), list)
 	if err != nil {
 		return err
 	}
@@ -35,10 +35,7 @@ func (b *writeBinder) returning(s *scope, list []*pg.Node) error {
 	}
 	w, first := b.out.Plan.Write, len(b.out.Plan.Output)
 	for _, c := range columns {
-		e, err := b.returned(c.expr)
-		if err != nil {
-			return err
-		}
+		e := c.expr
 		reads := tree.Outer(e)
 		early := e.HasSubquery() || !reads.Without(own).Empty()
 		if early && reads.Meets(version) {
@@ -54,15 +51,41 @@ func (b *writeBinder) returning(s *scope, list []*pg.Node) error {
 	return nil
 }
 
-// returned gives an entry its final type. In RETURNING, released versions have integers where a query has bigints.
-func (b *writeBinder) returned(e *tree.Expr) (_ *tree.Expr, err error) {
-	if e, err = b.resolved(e); err != nil {
-		return nil, err
+// returnedColumns binds the entries with their final types.
+func (b *writeBinder) returnedColumns(s *scope, list []*pg.Node) (all []*column, err error) {
+	for _, n := range b.withSmallParams(list) {
+		columns, err := b.targets(s, []*pg.Node{n})
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range columns {
+			if c.expr, err = b.resolved(c.expr); err != nil {
+				return nil, err
+			}
+			if !b.dialect.postgres && c.origin == nil && n.GetResTarget().GetVal().GetTypeCast() == nil {
+				c.expr = relabel(c.expr, releasedReturned(c.expr.Type))
+			}
+			if c.expr, err = b.shown(relabel(c.expr, b.dialect.result(c.expr.Type))); err != nil {
+				return nil, err
+			}
+		}
+		if all = append(all, columns...); len(all) > columnsMax {
+			break
+		}
 	}
-	if e.Type.Wide || e.Type.Long {
-		return relabel(e, types.Type{ID: e.Type.ID}), nil
+	return all, checkColumns(len(all))
+}
+
+// releasedReturned is the type of a computed entry. In RETURNING, released versions have integers where a query has
+// bigints, and give every numeric the greatest precision.
+func releasedReturned(t types.Type) types.Type {
+	switch {
+	case t.Wide || t.Long:
+		return types.Type{ID: t.ID}
+	case t.Is(types.Numeric) && t.Precision > 0:
+		t.Precision = types.DefaultNumeric.Precision
 	}
-	return b.shown(relabel(e, b.dialect.result(e.Type)))
+	return t
 }
 
 // withSmallParams returns the list with a cast of each parameter that WriteInput.Small marks.

@@ -50,9 +50,7 @@ func (w *Writer) Explain(ctx context.Context, env *plan.Env, s sqlfront.Statemen
 func (r *running) explainInsert(ctx context.Context, s *sqlfront.Insert, rows []string, beside bool) (_ []string, err error) {
 	source := []string{fmt.Sprintf("values: %d row(s)", len(s.Rows))}
 	if s.Select != nil {
-		unpadded := *r.env
-		unpadded.Unpadded = true
-		source, err = r.writer.Runner.Explain(ctx, unpadded, s.Select)
+		source, err = r.writer.Runner.Explain(ctx, r.sourceEnv(r.env), s.Select)
 	} else if r.values != nil && len(r.Values.Tables) > 0 {
 		source, err = r.writer.Runner.ExplainWrite(ctx, r.state, r.env, r.values, false)
 	}

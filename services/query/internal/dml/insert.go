@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
@@ -97,9 +99,18 @@ func (r *running) addRows(b *rowwrite.Batch, rows [][]bind.Cell, values *rowwrit
 	return nil
 }
 
+// sourceEnv is the Env of the query of INSERT … SELECT, whose values are stored and not shown.
+// Released versions give computed arrays to other columns as JSON.
+func (p *prepared) sourceEnv(env *plan.Env) plan.Env {
+	source := *env
+	source.Unpadded = true
+	source.NativeArrays = slices.ContainsFunc(p.Positions, func(at int) bool { return p.table.Columns[at].Type.Kind == catalog.Array })
+	return source
+}
+
 // fillFromQuery reads the rows of INSERT … SELECT, batch by batch.
 func (r *running) fillFromQuery(ctx context.Context, s *sqlfront.Insert, b *rowwrite.Batch) error {
-	rows, err := r.writer.Runner.Select(ctx, *r.env, s.Select)
+	rows, err := r.writer.Runner.Select(ctx, r.sourceEnv(r.env), s.Select)
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,7 @@ func (w *Writer) Describe(ctx context.Context, env *plan.Env, s sqlfront.Stateme
 	if !ok || insert.Select == nil || len(env.Params) == 0 {
 		return d, nil
 	}
-	selected, err := w.Runner.ParamTypes(ctx, *env, insert.Select)
+	selected, err := w.Runner.ParamTypes(ctx, p.sourceEnv(env), insert.Select)
 	for i, t := range selected {
 		if d.ParamTypes[i].ID == "" {
 			d.ParamTypes[i] = t
