@@ -1,12 +1,10 @@
 package session
 
-// SQL text arrives from a gateway that cannot read it. Prepare tells it how many statements the text has, how each one
-// runs, and which parameters and columns it has.
-
 import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
 	"google.golang.org/protobuf/proto"
@@ -17,6 +15,9 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
+
+// SQL text arrives from a gateway that cannot read it. Prepare tells it how many statements the text has, how each one
+// runs, and which parameters and columns it has.
 
 // Prepare classifies and describes a text.
 func (s *Service) Prepare(ctx context.Context, req *queryv1.PrepareRequest) (*queryv1.PrepareResponse, error) {
@@ -48,11 +49,22 @@ func (s *Service) Prepare(ctx context.Context, req *queryv1.PrepareRequest) (*qu
 			return resp, s.prepareSession(ctx, req, parsed, resp)
 		}
 	}
+	if command := plainWrites[part.First]; command != "" && req.GetScript() && !part.Params && !mayReturn(sql) {
+		// It runs at once, has no columns to describe, and its execution reports the same errors.
+		resp.Described = &queryv1.DescribeResponse{Command: command}
+		return resp, nil
+	}
 	if part.Params && part.Brackets {
 		resp.ParamOids = s.arrayParams(sql)
 	}
 	return resp, s.describe(ctx, req, sql, resp)
 }
+
+// plainWrites are the commands of the statements that return rows only with RETURNING, by their first words.
+var plainWrites = map[string]string{"insert": "INSERT", "update": "UPDATE", "delete": "DELETE"}
+
+// mayReturn reports whether a text has the word RETURNING, if only in a string.
+func mayReturn(sql string) bool { return strings.Contains(strings.ToLower(sql), "returning") }
 
 func outline(sql string) ([]sqlfront.Part, error) {
 	return sqlfront.Outline(sql, func(name string) bool { return functions[name] != nil || readsSettings(name) })
