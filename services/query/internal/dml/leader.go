@@ -15,7 +15,7 @@ import (
 
 // atLeader reports whether this attempt may be left to a leader.
 func (r *running) atLeader() bool {
-	return r.env.Transaction == nil && len(r.sent.done) == 0 && r.config.Using == nil && r.usesLeader()
+	return r.env.Transaction == nil && len(r.sent.done) == 0 && r.usesLeader()
 }
 
 // askLeader has the leader of a part's shard run the statement. The part has the rows that an upsert proposes. The

@@ -89,7 +89,7 @@ func (r *running) applyPolicies(ctx context.Context) error {
 	} else if r.operation == storagev1.Operation_OPERATION_DELETE {
 		changes, err = allowed(catalog.PolicyDelete, true)
 	}
-	r.config.Using, r.config.Checks = changes.Using, changes.Checks
+	r.using, r.config.Using, r.config.Checks = changes.Filter, changes.Using, changes.Checks
 	if err != nil || r.operation != storagev1.Operation_OPERATION_INSERT {
 		return err
 	}
