@@ -2,58 +2,9 @@ package jsonb
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 )
-
-// Get is doc -> key: a member of an object as it is written; ok is false when there is none.
-func Get(doc, key string) (raw string, ok bool, err error) {
-	t, err := Check(doc)
-	t = t.Member(key)
-	return string(t), t != "", err
-}
-
-// At is doc -> i: an element of an array as it is written, from the end when i is negative.
-func At(doc string, i int64) (raw string, ok bool, err error) {
-	t, err := Check(doc)
-	t = t.Element(i)
-	return string(t), t != "", err
-}
-
-// Container is what an integer selects from in a document of the type jsonb: a scalar counts as an array of one.
-func Container(doc string) string {
-	if start := strings.TrimLeft(doc, " \t\r\n"); start == "" || start[0] == '[' || start[0] == '{' {
-		return doc
-	}
-	return "[" + doc + "]"
-}
-
-// Path is doc #> path: it goes from one level to the next.
-func Path(doc string, path []string) (raw string, ok bool, err error) {
-	t, err := Check(doc)
-	for _, step := range path {
-		t = t.Child(step)
-	}
-	return string(t), t != "", err
-}
-
-// AsText is what ->> makes of a value: strings without quotes; ok is false for null.
-func AsText(raw string) (text string, ok bool) {
-	switch {
-	case raw == "null":
-		return "", false
-	case strings.HasPrefix(raw, `"`):
-		return unquote(raw), true
-	}
-	return raw, true
-}
-
-// Has is doc ? key: is there such a member, or such a string in an array?
-func Has(doc, key string) (bool, error) {
-	t, err := Check(doc)
-	return t.Has(key), err
-}
 
 // equal compares as jsonb does.
 func (v *Value) equal(o *Value) bool {

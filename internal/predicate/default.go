@@ -3,13 +3,21 @@ package predicate
 import (
 	"sync"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
-// defaultsMax bounds the compiled defaults. Each version of a table has expressions of its own.
-const defaultsMax = 1024
+const (
+	// defaultsMax bounds the compiled defaults. Each version of a table has expressions of its own.
+	defaultsMax = 1024
+	// defaultBytesMax is how much larger than its expression a value may be. A row gets the defaults of up to 1,000
+	// columns before its size is checked.
+	defaultBytesMax = 64 << 10
+)
 
 var defaults = struct {
 	sync.RWMutex
@@ -25,6 +33,9 @@ func Default(c *catalog.Column, env *Env) (datum.Datum, error) {
 	d, err := p.Eval(env, NoRow{})
 	if err != nil || d.IsNull() {
 		return d, err
+	}
+	if d.Size() > defaultBytesMax && d.Size() > defaultBytesMax+proto.Size(c.Default.Expression) {
+		return datum.Null, dberr.New(dberr.LimitExceeded, "a computed default has %d bytes, the limit is %d", d.Size(), defaultBytesMax)
 	}
 	return datum.Assign(d, c)
 }

@@ -166,3 +166,15 @@ func TestOneProgramServesSeveralCallers(t *testing.T) {
 	}
 	callers.Wait()
 }
+
+func TestComputedDefaultsAreSmall(t *testing.T) {
+	long := Literal(datum.Text(strings.Repeat("a", 100_000)))
+	c := &catalog.Column{Type: catalog.Type{Kind: catalog.Text}, Default: catalog.Default{Expression: long}}
+	if d, err := Default(c, &Env{}); err != nil || d.Size() != 100_000 {
+		t.Errorf("a long literal: %d bytes, %v", d.Size(), err)
+	}
+	c.Default.Expression = Call("replace", long, Literal(datum.Text("a")), Call("current_user"))
+	if _, err := Default(c, &Env{UserID: "alice"}); !dberr.Is(err, dberr.LimitExceeded) {
+		t.Errorf("a long computed value: %v", err)
+	}
+}

@@ -40,6 +40,8 @@ var keptQueries = []string{
 	"SELECT id, product, price FROM app.orders ORDER BY price DESC, product LIMIT 7",
 	"SELECT product, weight FROM app.orders WHERE qty > 1 ORDER BY weight NULLS FIRST LIMIT 40",
 	"SELECT * FROM app.orders LIMIT 3",
+	"SELECT initcap(product) AS name, COUNT(*) AS n FROM app.orders WHERE 't' = ANY (string_to_array(product, NULL)) OR qty & 1 = 1 GROUP BY 1",
+	"SELECT COUNT(*) FILTER (WHERE current_user = 'ann' AND qty > 1) AS mine FROM app.orders",
 }
 
 // follower is a subscription's client: it has a copy of the result, and changes it only as it is told.

@@ -109,16 +109,6 @@ var lazy = regexp.MustCompile(`[*+?}]\?`)
 // cannot contain it.
 const FirstAlternative = "\x00"
 
-// Compile reads a pattern with flags.
-func Compile(pattern, flags string) (Expression, error) {
-	source, longest, err := prepare(pattern, flags)
-	if err != nil {
-		return Expression{}, err
-	}
-	re, err := compile(source, longest)
-	return Expression{Pattern: strings.Clone(pattern), Flags: strings.Clone(flags), Regexp: re}, err
-}
-
 // prepare translates a pattern with its flags. PostgreSQL takes the longest match unless a quantifier is lazy.
 func prepare(pattern, flags string) (source string, longest bool, err error) {
 	flags, first := strings.CutPrefix(flags, FirstAlternative)

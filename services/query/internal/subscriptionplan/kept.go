@@ -210,6 +210,7 @@ func compile(n *pg.Node, t *catalog.Table, s bind.RowScope) (*exprv1.Expr, *pred
 	if err != nil {
 		return nil, nil, err
 	}
+	e = predicate.WithSession(e, &predicate.Env{UserID: s.Identity.UserID, Role: s.Identity.Role}) // a result is computed without a caller
 	p, err := predicate.Compile(e, t)
 	if err == nil && p.TimeDependent() {
 		err = notKept("it depends on the time")

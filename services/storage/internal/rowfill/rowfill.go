@@ -3,6 +3,7 @@
 package rowfill
 
 import (
+	"context"
 	"io"
 	"math"
 	"math/big"
@@ -25,8 +26,10 @@ type Filler struct {
 	Now  time.Time // the statement's time: NOW() is the same in all its rows
 	User string
 	Role catalog.Role
-	IDs  *snowflake.Generator
-	Rand io.Reader
+	// Context, if set, cancels the evaluation of defaults.
+	Context context.Context
+	IDs     *snowflake.Generator
+	Rand    io.Reader
 	// Rows is how many rows the statement has: their ids are taken together. 0 means that it is not known.
 	Rows int
 
@@ -126,7 +129,8 @@ func (f *Filler) computed(c *catalog.Column) (datum.Datum, error) {
 }
 
 func (f *Filler) evaluate(c *catalog.Column) (datum.Datum, error) {
-	d, err := predicate.Default(c, &predicate.Env{NowUS: f.Now.UnixMicro(), UserID: f.User, Role: f.Role, IDs: func() int64 { return int64(f.id()) }})
+	d, err := predicate.Default(c, &predicate.Env{Context: f.Context, NowUS: f.Now.UnixMicro(), UserID: f.User, Role: f.Role,
+		IDs: func() int64 { return int64(f.id()) }})
 	if err != nil {
 		return d, dberr.New(dberr.CodeOf(err), "DEFAULT of column '%s': %w", c.Name, err).With(dberr.FieldState, dberr.StateOf(err))
 	}
