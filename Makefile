@@ -281,8 +281,12 @@ idle: build ## what a Raft group costs that nobody writes to, and requests cost 
 bench-everyday: build ## everyday chat queries and sysbench's single statements beside PostgreSQL (apt-get install postgresql sysbench)
 	tests/everyday.sh bin/kalamdb '$(EVERYDAY)' $(ARGS)
 
+.PHONY: bench-size
+bench-size: build ## everyday reads with 20,000 and 1,000,000 messages, with a policy and from segments (apt-get install postgresql)
+	tests/everyday-size.sh bin/kalamdb '$(EVERYDAY)'
+
 .PHONY: bench
-bench: build bench-everyday ## W1, W2, W4, W5, W6, W8, W11 against the floor, PostgreSQL and etcd (apt-get install postgresql etcd-server)
+bench: build bench-everyday bench-size neighbour ## those three, and W1, W2, W4, W5, W6, W8, W11 against the floor, PostgreSQL and etcd (apt-get install postgresql etcd-server)
 	go run -tags $(TAGS) ./tests/cmd/bench -server bin/kalamdb
 
 .PHONY: bench-import
