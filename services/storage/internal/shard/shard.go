@@ -133,6 +133,7 @@ type Shard struct {
 	highest        *highest
 	keys           keyqueue.Queues
 	slots          inFlightSlots
+	grace          grace
 	// freezes is what a cut is doing with the shard.
 	freezes freezes
 	parts   parts

@@ -2,7 +2,9 @@ package shard
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -42,7 +44,15 @@ func (p *inFlightSlots) take(ctx context.Context, waited bool) (*semaphore.Weigh
 	if waited && p.next.TryAcquire(1) {
 		return p.next, nil
 	}
-	return p.open, p.open.Acquire(ctx, 1)
+	return p.open, acquire(ctx, p.open, 1)
+}
+
+// acquire is Acquire that asks for the context's channel only if it has to wait: see grace.
+func acquire(ctx context.Context, from *semaphore.Weighted, n int64) error {
+	if ctx.Err() == nil && from.TryAcquire(n) {
+		return nil
+	}
+	return from.Acquire(ctx, n)
 }
 
 // takeAll returns when no write has a slot; none gets one before releaseAll.
@@ -62,4 +72,43 @@ func (p *inFlightSlots) takeAll(ctx context.Context) error {
 func (p *inFlightSlots) releaseAll() {
 	p.next.Release(inFlightNext)
 	p.open.Release(inFlightMax - inFlightNext)
+}
+
+// graceMax is how much later a writer may notice that its context has ended.
+const graceMax = 5 * time.Millisecond
+
+// grace lets writers wait without their contexts at first. The context of a statement starts a timer when its channel is
+// asked for, and most writes are done within a millisecond. Here all writers of a shard share one timer.
+type grace struct {
+	mu   sync.Mutex
+	over chan struct{} // nil while no timer runs
+}
+
+// within reports whether done is closed before the current period is over.
+func (g *grace) within(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+	}
+	g.mu.Lock()
+	if g.over == nil {
+		g.over = make(chan struct{})
+		time.AfterFunc(graceMax, g.end)
+	}
+	over := g.over
+	g.mu.Unlock()
+	select {
+	case <-done:
+		return true
+	case <-over:
+		return false
+	}
+}
+
+func (g *grace) end() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	close(g.over)
+	g.over = nil
 }

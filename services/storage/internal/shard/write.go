@@ -285,7 +285,7 @@ func (s *Shard) admit(ctx context.Context, p *plan, waited bool) (*Pending, erro
 	if err != nil {
 		return nil, busy(err)
 	}
-	if err := s.bytes.Acquire(ctx, size); err != nil {
+	if err := acquire(ctx, s.bytes, size); err != nil {
 		slot.Release(1)
 		return nil, busy(err)
 	}
@@ -441,12 +441,14 @@ func (p *Pending) Wait(ctx context.Context) (*storagev1.WriteResponse, error) {
 	if p.joined != nil {
 		of = p.joined
 	}
-	select {
-	case <-of.done:
-	case <-ctx.Done():
-		return nil, dberr.New(dberr.CodeOf(dberr.FromStatus(ctx.Err())), "the write was sent, but whether it was written is unknown: %w", ctx.Err())
-	case <-p.shard.Failed:
-		return nil, errFailed
+	if !p.shard.grace.within(of.done) {
+		select {
+		case <-of.done:
+		case <-ctx.Done():
+			return nil, dberr.New(dberr.CodeOf(dberr.FromStatus(ctx.Err())), "the write was sent, but whether it was written is unknown: %w", ctx.Err())
+		case <-p.shard.Failed:
+			return nil, errFailed
+		}
 	}
 	if of.err != nil {
 		return nil, of.err
