@@ -9,7 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 )
 
 // fillDefaults is a rowwrite.Config.Fill. It fills in the columns that a row has not set, as the storage role does for
@@ -24,7 +23,7 @@ func (r *running) fillDefaults(t *catalog.Table, row *rowcodec.Row) error {
 			row.Put(i, datum.Int(r.writer.NextID()))
 			continue
 		}
-		v, err := r.writer.generated(r.env, c)
+		v, err := r.writer.generated(&r.config.Env, c)
 		if err == nil {
 			v, err = datum.Assign(v, c)
 		}
@@ -53,7 +52,7 @@ func newULID(w *Writer) (datum.Datum, error) {
 }
 
 // generated computes a column's DEFAULT.
-func (w *Writer) generated(env *plan.Env, c *catalog.Column) (datum.Datum, error) {
+func (w *Writer) generated(env *predicate.Env, c *catalog.Column) (datum.Datum, error) {
 	switch c.Default.Kind {
 	case catalog.NoDefault:
 		return datum.Null, nil
@@ -71,9 +70,9 @@ func (w *Writer) generated(env *plan.Env, c *catalog.Column) (datum.Datum, error
 	case catalog.DefaultULID:
 		return newULID(w)
 	case catalog.DefaultCurrentUser:
-		return datum.Text(env.Identity.UserID), nil
+		return datum.Text(env.UserID), nil
 	case catalog.DefaultExpression, catalog.DefaultVolatile:
-		return predicate.Default(c, &predicate.Env{NowUS: env.NowUS, UserID: env.Identity.UserID, Role: env.Identity.Role, IDs: w.NextID})
+		return predicate.Default(c, env)
 	}
 	return datum.Null, dberr.New(dberr.Unsupported, "column '%s' has a DEFAULT of a kind this version does not know", c.Name)
 }

@@ -61,7 +61,7 @@ func (w *Writer) Run(ctx context.Context, env *plan.Env, s sqlfront.Statement, p
 func (r *running) configure(ctx context.Context) error {
 	id := r.env.Identity
 	r.config = rowwrite.Config{Table: r.table, Identity: id, Shards: r.state.Shards, CatalogVersion: r.state.Version, Operation: r.operation,
-		Returns: r.returning != nil, Env: predicate.Env{NowUS: r.env.NowUS, UserID: id.UserID, Role: id.Role}, Fill: r.fillDefaults}
+		Returns: r.returning != nil, Env: predicate.Env{Context: ctx, IDs: r.writer.NextID, NowUS: r.env.NowUS, UserID: id.UserID, Role: id.Role}, Fill: r.fillDefaults}
 	if r.env.Transaction != nil {
 		r.config.Staged = transaction.IsStaged
 	}

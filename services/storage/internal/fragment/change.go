@@ -130,7 +130,7 @@ func (c *change) newBatch() (_ *rowwrite.Batch, err error) {
 	}
 	cfg := rowwrite.Config{Table: c.table, Identity: id, Shards: c.leader.Shards(), Operation: writes[0].GetOperation(), Upsert: len(writes) > 1,
 		Returns: asked.GetReturnRows(), Lease: asked.GetLease(), Checks: writes[0].GetChecks(), ChangedChecks: writes[len(writes)-1].GetChecks(),
-		Env: predicate.Env{NowUS: now, UserID: id.UserID, Role: id.Role}, Fill: c.fillDefaults}
+		Env: predicate.Env{Context: c.ctx, NowUS: now, UserID: id.UserID, Role: id.Role}, Fill: c.fillDefaults}
 	if using := c.req.GetUsing(); using != nil {
 		if cfg.Using, err = predicate.CompileFilter(using, c.table); err != nil {
 			return nil, err
@@ -140,7 +140,7 @@ func (c *change) newBatch() (_ *rowwrite.Batch, err error) {
 }
 
 func (c *change) fillDefaults(t *catalog.Table, row *rowcodec.Row) error {
-	f := c.leader.Filler(c.req.GetWrite().GetIdentity())
+	f := c.leader.Filler(c.ctx, c.req.GetWrite().GetIdentity())
 	f.Now = time.UnixMicro(c.req.GetPlan().GetNowUs())
 	return f.Fill(t, row)
 }

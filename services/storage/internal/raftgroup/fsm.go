@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -25,6 +26,13 @@ type State interface {
 	Torn() (bool, error)
 }
 
+// EagerState is a State that works on commands while the log is still syncing them.
+type EagerState interface {
+	// ApplyEagerly is Apply for commands that are durable only once settle has returned. Nothing of them may be stored,
+	// shown or answered before that.
+	ApplyEagerly(logs []*raft.Log, settle func()) []any
+}
+
 // fsm adapts State to Raft.
 type fsm struct {
 	state     State
@@ -38,11 +46,17 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
-	f.settle(logs[len(logs)-1].Index) // of a leader, what is committed may be durable on other nodes only
+	settle := func() { f.settle(logs[len(logs)-1].Index) } // of a leader, what is committed may be durable on other nodes only
+	isCommand := func(l *raft.Log) bool { return l.Type == raft.LogCommand }
+	if eager, ok := f.state.(EagerState); ok && !slices.ContainsFunc(logs, func(l *raft.Log) bool { return !isCommand(l) }) {
+		defer settle() // also if it has refused all of them
+		return eager.ApplyEagerly(logs, settle)
+	}
+	settle()
 	results := make([]any, len(logs))
 	commands, places := make([]*raft.Log, 0, len(logs)), make([]int, 0, len(logs))
 	for i, l := range logs {
-		if l.Type == raft.LogCommand {
+		if isCommand(l) {
 			commands, places = append(commands, l), append(places, i)
 		}
 	}

@@ -278,6 +278,7 @@ func (g *Group) lead() {
 		}
 		if g.raft.State() == raft.Leader && g.raft.CurrentTerm() == term {
 			g.term.Store(term)
+			g.log.alone.Store(g.soleVoter())
 			g.cfg.OnLead(term)
 			return
 		}

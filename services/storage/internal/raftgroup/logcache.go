@@ -1,8 +1,11 @@
 package raftgroup
 
 import (
+	"math"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -37,6 +40,8 @@ type logCache struct {
 	// full gets a token when the bytes stored since the last snapshot pass limit.
 	full  chan struct{}
 	limit int64
+	// alone is set when this node begins to lead as the only voter, until Raft logs an entry of its own.
+	alone atomic.Bool
 
 	mu sync.RWMutex
 	// stored is since the last snapshot. Both numbers change together: their quotient says how many entries a snapshot leaves.
@@ -71,8 +76,10 @@ func (c *logCache) StoreLogs(logs []*raft.Log) error {
 	store := c.Append
 	if slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand }) {
 		store = c.Store.StoreLogs
+		c.alone.Store(false) // the members may change
 	}
 	c.stall.watch()
+	idle := c.alone.Load() && c.Durable() == math.MaxUint64
 	if err := store(logs); err != nil {
 		return err
 	}
@@ -88,6 +95,11 @@ func (c *logCache) StoreLogs(logs []*raft.Log) error {
 		case c.full <- struct{}{}:
 		default:
 		}
+	}
+	if idle {
+		// The log's writer was just made ready on this processor. With no follower to send to, its sync is the longest
+		// step of a write, so it starts first, and Raft's remaining work overlaps with it.
+		runtime.Gosched()
 	}
 	return nil
 }

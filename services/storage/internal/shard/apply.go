@@ -22,6 +22,8 @@ type application struct {
 	*entry.Batch
 	shard    *Shard
 	outcomes []outcome
+	// settle returns when the entries are durable.
+	settle func()
 }
 
 // outcome is what an entry's writer is told once the batch is committed.
@@ -32,22 +34,28 @@ type outcome struct {
 
 // Apply applies committed entries: rows, change log, indexes and applied index of many entries in
 // one batch. Only then are changes published and writers answered.
-func (s *Shard) Apply(logs []*raft.Log) []any {
+func (s *Shard) Apply(logs []*raft.Log) []any { return s.ApplyEagerly(logs, func() {}) }
+
+// ApplyEagerly implements raftgroup.EagerState. Writes of rows are added to the batch during the sync.
+func (s *Shard) ApplyEagerly(logs []*raft.Log, settle func()) []any {
 	results := make([]any, len(logs))
 	if s.broken.Load() {
 		return refuseAll(results)
 	}
-	a := s.newApplication()
+	a := s.newApplication(settle)
 	for i, l := range logs {
 		if l.Index <= a.Applied.Index {
 			continue // replayed after a restart: the state has it
 		}
 		h, e, err := entry.Decode(l.Data)
+		if _, rows := e.(*entry.Write); !rows {
+			settle()
+		}
 		if err == nil && entry.Reads(e) { // what is before it must be there
 			if !a.commit() {
 				return refuseAll(results)
 			}
-			a = s.newApplication()
+			a = s.newApplication(settle)
 		}
 		if err == nil {
 			err = a.Apply(h, e, l.Term)
@@ -66,7 +74,7 @@ func (s *Shard) Apply(logs []*raft.Log) []any {
 			if !a.commit() {
 				return refuseAll(results)
 			}
-			a = s.newApplication()
+			a = s.newApplication(settle)
 		}
 	}
 	if !a.commit() {
@@ -84,8 +92,8 @@ func refuseAll(results []any) []any {
 	return results
 }
 
-func (s *Shard) newApplication() application {
-	return application{shard: s, Batch: s.state.NewBatch(*s.applied.Load())}
+func (s *Shard) newApplication(settle func()) application {
+	return application{shard: s, settle: settle, Batch: s.state.NewBatch(*s.applied.Load())}
 }
 
 // commit makes the batch visible, publishes its changes and answers its writers.
@@ -96,6 +104,7 @@ func (a *application) commit() bool {
 		a.Close()
 		return true
 	}
+	a.settle()
 	s.requests.applied(s.state.Buckets(), a.Requests)
 	if err := s.commit(a.Batch); err != nil {
 		a.abandon(err)

@@ -87,7 +87,7 @@ func (f *finding) lock(ctx context.Context, keys []string) (had bool, err error)
 func (f *finding) round(ctx context.Context) (_ *Pending, again bool, err error) {
 	s := f.shard
 	req, err := f.finder.Find()
-	p := s.newPlanner(req)
+	p := s.newPlanner(ctx, req)
 	defer func() { spareItems.Give(p.plan.items) }()
 	if err == nil {
 		err = p.run(req)

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"context"
 	"slices"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -89,7 +90,7 @@ type planner struct {
 
 func (p *planner) run(req *storagev1.WriteRequest) error {
 	p.plan.user = req.GetUserId()
-	p.env = predicate.Env{NowUS: p.fill.Now.UnixMicro(), UserID: req.GetIdentity().GetUserId(), Role: catalog.Role(req.GetIdentity().GetRole())}
+	p.env = predicate.Env{Context: p.fill.Context, NowUS: p.fill.Now.UnixMicro(), UserID: req.GetIdentity().GetUserId(), Role: catalog.Role(req.GetIdentity().GetRole())}
 	rows := 0
 	for _, w := range req.GetWrites() {
 		rows += len(w.GetRows())
@@ -354,9 +355,9 @@ func (s *Shard) Complete(t *catalog.Table, user string, row *rowcodec.Row, n int
 }
 
 // Filler sets the defaults of the rows that an account writes now.
-func (s *Shard) Filler(id *catalogv1.Identity) rowfill.Filler {
+func (s *Shard) Filler(ctx context.Context, id *catalogv1.Identity) rowfill.Filler {
 	f := s.filler(id.GetUserId())
-	f.Role = catalog.Role(id.GetRole())
+	f.Role, f.Context = catalog.Role(id.GetRole()), ctx
 	return f
 }
 

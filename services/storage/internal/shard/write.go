@@ -127,7 +127,7 @@ func (s *Shard) decideOnce(ctx context.Context, req *storagev1.WriteRequest, ter
 // settle is the way of a write on the leader: plan it, reserve its keys, decide it on the applied state, and put it into the log. Without logs it
 // only finds out whether the write would be refused.
 func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads []tableRead, term uint64, at *attempt, logs bool) (*Pending, error) {
-	p := s.newPlanner(req)
+	p := s.newPlanner(ctx, req)
 	defer func() { spareItems.Give(p.plan.items) }()
 	if err := p.run(req); err != nil {
 		return nil, err
@@ -148,8 +148,8 @@ func (s *Shard) settle(ctx context.Context, req *storagev1.WriteRequest, reads [
 	return s.logDecided(ctx, req, reads, term, pend, &p, d)
 }
 
-func (s *Shard) newPlanner(req *storagev1.WriteRequest) planner {
-	return planner{shard: s.id, shards: s.shards, tables: s.Catalog, open: s.CheckOpen, long: s.Long, fill: s.Filler(req.GetIdentity())}
+func (s *Shard) newPlanner(ctx context.Context, req *storagev1.WriteRequest) planner {
+	return planner{shard: s.id, shards: s.shards, tables: s.Catalog, open: s.CheckOpen, long: s.Long, fill: s.Filler(ctx, req.GetIdentity())}
 }
 
 // logDecided puts the rows that were decided into the log.
