@@ -7,10 +7,12 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/kalamdb/kalamdb-go/internal/authn"
+	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/secretfile"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
@@ -28,6 +30,8 @@ type RootConfig struct {
 	File     string
 	// AllowRemote lets root log in from other machines. Otherwise it must be on the gateway's.
 	AllowRemote bool
+	// Database is created with root, as by CREATE DATABASE; empty means none.
+	Database string
 	// Cost of hashing it, see authn.HashPassword.
 	Cost int
 	// Out gets what a person must see.
@@ -61,6 +65,9 @@ func (r *Root) Start(ctx context.Context) error {
 	if got.GetUser() != nil {
 		return r.settle(got.GetUser())
 	}
+	if err := r.createDatabase(ctx, catalog); err != nil { // first, because only a start without root comes here
+		return err
+	}
 	password, cost := r.cfg.Password, r.cfg.Cost
 	if password == "" {
 		if password, _, err = secretfile.Get(r.pending(), rootPasswordBytes); err != nil {
@@ -84,6 +91,20 @@ func (r *Root) Start(ctx context.Context) error {
 		return err
 	}
 	return r.settle(got.GetUser())
+}
+
+func (r *Root) createDatabase(ctx context.Context, client catalogv1.CatalogServiceClient) error {
+	if r.cfg.Database == "" {
+		return nil
+	}
+	name := catalog.FoldName(r.cfg.Database)
+	_, err := client.Apply(ctx, &catalogv1.ApplyRequest{Command: &catalogv1.Command{TimeUs: time.Now().UnixMicro(),
+		Command: &catalogv1.Command_CreateNamespace{CreateNamespace: &catalogv1.CreateNamespace{Name: name,
+			WrittenName: catalog.WrittenName(r.cfg.Database), Database: name, IfNotExists: true, CreatedBy: rootUser}}}})
+	if err != nil {
+		return dberr.New(dberr.CodeOf(dberr.FromStatus(err)), "auth.initial_database: %w", dberr.FromStatus(err))
+	}
+	return nil
 }
 
 // pending is the file of a password that is not known to count yet. It is there before the user is: if the

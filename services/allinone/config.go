@@ -48,6 +48,7 @@ type Storage struct {
 // Auth adds root's first password to the gateway's settings.
 type Auth struct {
 	gateway.Auth
+	InitialDatabase  string `toml:"initial_database" env:"KALAMDB_INITIAL_DATABASE" doc:"database that is created at the first start, as by CREATE DATABASE"`
 	RootAllowRemote  bool   `toml:"root_allow_remote" doc:"let root log in from other machines; applies only when root is created"`
 	RootPasswordFile string `toml:"root_password_file" env:"KALAMDB_ROOT_PASSWORD_FILE" fileof:"root_password" doc:"file that contains auth.root_password"`
 	RootPassword     string `toml:"root_password" env:"KALAMDB_ROOT_PASSWORD" secret:"true" doc:"initial password of root; if empty, the server generates one"`
@@ -81,5 +82,5 @@ func (c *Config) roles(version string, tel *telemetry.Telemetry) (storage.Config
 // root says how the user root is made.
 func (c *Config) root(out io.Writer) membership.RootConfig {
 	return membership.RootConfig{AllowRemote: c.Auth.RootAllowRemote, Password: c.Auth.RootPassword, Cost: c.Auth.BcryptCost, Out: out,
-		File: filepath.Join(c.Storage.DataPath, RootPasswordFile)}
+		Database: c.Auth.InitialDatabase, File: filepath.Join(c.Storage.DataPath, RootPasswordFile)}
 }

@@ -29,6 +29,7 @@ type authSettings struct {
 	Auth
 	RootPassword     string `toml:"root_password" env:"KALAMDB_ROOT_PASSWORD" secret:"true" doc:"initial password of root; if empty, the server generates one"`
 	RootPasswordFile string `toml:"root_password_file" env:"KALAMDB_ROOT_PASSWORD_FILE" fileof:"root_password" doc:"file that contains auth.root_password"`
+	InitialDatabase  string `toml:"initial_database" env:"KALAMDB_INITIAL_DATABASE" doc:"database that is created at the first start, as by CREATE DATABASE"`
 	RootAllowRemote  bool   `toml:"root_allow_remote" doc:"let root log in from other machines; applies only when root is created"`
 	RootPasswordOut  string `toml:"root_password_out" doc:"file to which kalamdb-gateway writes a generated root password, readable only by its owner"`
 }
@@ -63,7 +64,7 @@ func (s *settings) roles(_ context.Context, tel *telemetry.Telemetry) ([]host.Ro
 		return &greeting{node, s.version}, nil
 	})
 	root := membership.NewRoot(membership.RootConfig{AllowRemote: s.Auth.RootAllowRemote, Password: s.Auth.RootPassword, File: s.Auth.RootPasswordOut,
-		Cost: s.Auth.BcryptCost, Out: os.Stdout}, m.Catalog())
+		Cost: s.Auth.BcryptCost, Out: os.Stdout, Database: s.Auth.InitialDatabase}, m.Catalog())
 	return []host.Role{m.Enter(), root, role, m.Announce()}, nil
 }
 

@@ -49,6 +49,8 @@ type Namespace struct {
 	Options string
 	// Database is set in a database of CREATE DATABASE and in its schemas. They have the PostgreSQL dialect.
 	Database string
+	// PublicDropped is set in a database between DROP SCHEMA public and CREATE SCHEMA public.
+	PublicDropped bool
 }
 
 // AllowsUserDDL reports whether accounts of the role user may create and alter tables in the namespace.
@@ -472,7 +474,7 @@ func fromSnapshot(p *catalogv1.Snapshot) *State {
 
 func namespaceFrom(p *catalogv1.Namespace) Namespace {
 	return Namespace{Name: cmp.Or(p.GetWrittenName(), p.GetName()), Options: p.GetOptions(), CreatedAtUS: p.GetCreatedAtUs(),
-		CreatedBy: p.GetCreatedBy(), Database: p.GetDatabase()}
+		CreatedBy: p.GetCreatedBy(), Database: p.GetDatabase(), PublicDropped: p.GetPublicDropped()}
 }
 
 // sameContent shares the maps: logins are frequent, and change no table.

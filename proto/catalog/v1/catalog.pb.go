@@ -2764,7 +2764,9 @@ type Namespace struct {
 	Options string `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
 	// The name of the database that CREATE DATABASE made, if this namespace is that database or one of its schemas. Such a
 	// namespace has the PostgreSQL dialect. Format 9.
-	Database      string `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"`
+	Database string `protobuf:"bytes,6,opt,name=database,proto3" json:"database,omitempty"`
+	// DROP SCHEMA public has emptied this database's own namespace, and nothing can be created in it. Format 9.
+	PublicDropped bool `protobuf:"varint,7,opt,name=public_dropped,json=publicDropped,proto3" json:"public_dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2839,6 +2841,13 @@ func (x *Namespace) GetDatabase() string {
 		return x.Database
 	}
 	return ""
+}
+
+func (x *Namespace) GetPublicDropped() bool {
+	if x != nil {
+		return x.PublicDropped
+	}
+	return false
 }
 
 type User struct {
@@ -12722,7 +12731,7 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"column_ids\x18\x04 \x03(\rR\tcolumnIds\"\xbb\x01\n" +
+	"column_ids\x18\x04 \x03(\rR\tcolumnIds\"\xe2\x01\n" +
 	"\tNamespace\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\"\n" +
 	"\rcreated_at_us\x18\x02 \x01(\x03R\vcreatedAtUs\x12\x1d\n" +
@@ -12730,7 +12739,8 @@ const file_catalog_v1_catalog_proto_rawDesc = "" +
 	"created_by\x18\x03 \x01(\tR\tcreatedBy\x12!\n" +
 	"\fwritten_name\x18\x04 \x01(\tR\vwrittenName\x12\x18\n" +
 	"\aoptions\x18\x05 \x01(\tR\aoptions\x12\x1a\n" +
-	"\bdatabase\x18\x06 \x01(\tR\bdatabase\"\x90\x06\n" +
+	"\bdatabase\x18\x06 \x01(\tR\bdatabase\x12%\n" +
+	"\x0epublic_dropped\x18\a \x01(\bR\rpublicDropped\"\x90\x06\n" +
 	"\x04User\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12#\n" +
 	"\rpassword_hash\x18\x02 \x01(\tR\fpasswordHash\x12$\n" +

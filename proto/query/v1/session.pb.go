@@ -92,7 +92,9 @@ type SessionState struct {
 	// The settings that were changed outside a transaction, or by a committed one.
 	Values map[string]string `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Absent outside a transaction.
-	Transaction   *SessionTransaction `protobuf:"bytes,5,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	Transaction *SessionTransaction `protobuf:"bytes,5,opt,name=transaction,proto3" json:"transaction,omitempty"`
+	// CREATE DATABASE made the namespace, so search_path lists its schemas.
+	IsDatabase    bool `protobuf:"varint,6,opt,name=is_database,json=isDatabase,proto3" json:"is_database,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +162,13 @@ func (x *SessionState) GetTransaction() *SessionTransaction {
 		return x.Transaction
 	}
 	return nil
+}
+
+func (x *SessionState) GetIsDatabase() bool {
+	if x != nil {
+		return x.IsDatabase
+	}
+	return false
 }
 
 type SessionTransaction struct {
@@ -362,7 +371,7 @@ func (x *SessionSavepoint) GetScope() uint32 {
 type Session struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	State *SessionState          `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
-	// For ExecuteRequest.namespace.
+	// For ExecuteRequest.namespace. In a database, its name and the schemas of the search path: "app,auth,public".
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// For ExecuteRequest.settings; empty for a writable READ COMMITTED session.
 	Settings map[string]string `protobuf:"bytes,3,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -2067,14 +2076,16 @@ var File_query_v1_session_proto protoreflect.FileDescriptor
 
 const file_query_v1_session_proto_rawDesc = "" +
 	"\n" +
-	"\x16query/v1/session.proto\x12\bquery.v1\x1a\x18catalog/v1/catalog.proto\x1a\x14query/v1/query.proto\"\xfb\x02\n" +
+	"\x16query/v1/session.proto\x12\bquery.v1\x1a\x18catalog/v1/catalog.proto\x1a\x14query/v1/query.proto\"\x9c\x03\n" +
 	"\fSessionState\x12\x1a\n" +
 	"\bdatabase\x18\x01 \x01(\tR\bdatabase\x12\x1d\n" +
 	"\n" +
 	"process_id\x18\x02 \x01(\rR\tprocessId\x12=\n" +
 	"\ainitial\x18\x03 \x03(\v2#.query.v1.SessionState.InitialEntryR\ainitial\x12:\n" +
 	"\x06values\x18\x04 \x03(\v2\".query.v1.SessionState.ValuesEntryR\x06values\x12>\n" +
-	"\vtransaction\x18\x05 \x01(\v2\x1c.query.v1.SessionTransactionR\vtransaction\x1a:\n" +
+	"\vtransaction\x18\x05 \x01(\v2\x1c.query.v1.SessionTransactionR\vtransaction\x12\x1f\n" +
+	"\vis_database\x18\x06 \x01(\bR\n" +
+	"isDatabase\x1a:\n" +
 	"\fInitialEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +

@@ -211,7 +211,7 @@ func (w *copyWriter) insert(ctx context.Context) error {
 	for i, name := range w.plan.GetColumns() {
 		names[i] = quoted(name)
 	}
-	_, err := w.conn.answer(ctx, &queryv1.ExecuteRequest{Params: params, Sql: "INSERT INTO " + quoted(w.plan.GetNamespace()) + "." + quoted(w.plan.GetTable()) +
+	_, err := w.conn.answer(ctx, &queryv1.ExecuteRequest{Params: params, Sql: "INSERT INTO kalam." + quoted(w.plan.GetNamespace()) + "." + quoted(w.plan.GetTable()) +
 		" (" + strings.Join(names, ", ") + ") VALUES " + values.String()})
 	return err
 }

@@ -38,7 +38,7 @@ var (
 
 // IsPostgres reports whether a namespace has the PostgreSQL dialect. state may be nil.
 func IsPostgres(state *catalogview.State, namespace string) bool {
-	return state != nil && state.Namespaces[catalog.FoldName(namespace)].Database != ""
+	return state != nil && state.DatabaseOf(namespace) != ""
 }
 
 func dialectOf(state *catalogview.State, namespace string) *dialect {

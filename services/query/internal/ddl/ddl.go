@@ -1,5 +1,7 @@
 // Package ddl executes the statements that define namespaces, tables, indexes and storages. It is given a parsed statement and the caller, asks access,
 // turns the statement into one command for the catalog's leader, and answers when this node sees the change.
+//
+// It is one package because all DDL statements share their privilege checks, name resolution and path to the catalog.
 package ddl
 
 import (
@@ -30,11 +32,18 @@ func (d *DDL) CreateNamespace(ctx context.Context, id catalog.Identity, s *sqlfr
 	}
 	c := &catalogv1.CreateNamespace{Name: catalog.FoldName(s.Namespace), WrittenName: catalog.WrittenName(s.Namespace), IfNotExists: s.IfNotExists,
 		CreatedBy: id.UserID, Options: s.Options}
+	if database := d.Catalog.State().DatabaseOf(c.GetName()); database != c.GetName() {
+		c.Database = database
+	}
 	if catalog.PlainName(s.Namespace) && !d.Catalog.Reads(catalog.FormatNames) {
 		c.WrittenName = ""
 	}
-	return d.answer(ctx, &catalogv1.Command{Command: &catalogv1.Command_CreateNamespace{CreateNamespace: c}},
+	text, err := d.answer(ctx, &catalogv1.Command{Command: &catalogv1.Command_CreateNamespace{CreateNamespace: c}},
 		"Namespace '"+s.Namespace+"' created successfully", "Namespace '"+s.Namespace+"' already exists")
+	if dberr.Is(err, dberr.AlreadyExists) && d.Catalog.State().DatabaseOf(s.Namespace) != "" {
+		err = dberr.New(dberr.AlreadyExists, "schema \"%s\" already exists", s.Namespace).With(dberr.FieldState, "42P06")
+	}
+	return text, err
 }
 
 // AlterNamespace executes ALTER NAMESPACE.
@@ -54,11 +63,11 @@ func (d *DDL) DropNamespace(ctx context.Context, id catalog.Identity, s *sqlfron
 	}
 	d.catchUp(ctx)
 	if s.Empty {
-		if err := d.checkEmpty(s.Namespace); err != nil {
+		if err := d.checkEmpty(d.contentsOf(s.Namespace)); err != nil {
 			return "", err
 		}
 	}
-	if err := rowpolicy.CheckNamespaceUnused(d.Catalog.State(), s.Namespace); err != nil {
+	if err := d.checkNamespaceUnused(s.Namespace); err != nil {
 		return "", err
 	}
 	return d.answer(ctx, &catalogv1.Command{Command: &catalogv1.Command_DropNamespace{
@@ -136,7 +145,11 @@ func (d *DDL) mayDefineIn(ctx context.Context, id catalog.Identity, namespace st
 		return nil
 	}
 	d.catchUp(ctx)
-	if n := d.namespace(namespace); !n.AllowsUserDDL() {
+	n := d.namespace(namespace)
+	if n.Database != "" && n.AllowsUserDDL() { // a database's option also holds for its schemas
+		n = d.namespace(n.Database)
+	}
+	if !n.AllowsUserDDL() {
 		return dberr.New(dberr.PermissionDenied, "permission denied: role %s may not create or alter tables in namespace %s, which has %s = false",
 			id.Role, n.Name, catalog.OptionUserDDL)
 	}

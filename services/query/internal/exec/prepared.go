@@ -62,6 +62,8 @@ type prepared struct {
 }
 
 type preparedKey struct {
+	// resolution: see sqlfront.Source.Resolution.
+	resolution                 string
 	text, namespace, kinds     string
 	staged, declared, unpadded bool
 	nativeArrays               bool
@@ -73,7 +75,7 @@ func (r *Runner) prepare(ctx context.Context, state *catalogview.State, env *pla
 	for i, d := range env.Params {
 		kinds[i] = byte(d.Kind())
 	}
-	key := preparedKey{text: sel.Text(), namespace: env.Namespace, kinds: string(kinds), staged: env.Staged(),
+	key := preparedKey{text: sel.Text(), namespace: env.Namespace, resolution: sel.Resolution(), kinds: string(kinds), staged: env.Staged(),
 		declared: sel.Declared || env.Declared, unpadded: env.Unpadded, nativeArrays: env.NativeArrays}
 	p, ok := r.prepared.Get(key)
 	if !ok || !p.current(state) {

@@ -9,8 +9,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
-	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
 
 // The functions that PostgreSQL clients call when they inspect a server. Objects that KalamDB does not have, such as
@@ -86,8 +84,8 @@ func init() {
 	declare("pg_relation_size", types.Int8, 1, asks(relationSize), object, text)
 
 	declare("version", text, 0, always(datum.Text("PostgreSQL 15.0 (KalamDB)")))
-	declare("current_database", text, 0, always(datum.Text(ast.Catalog)))
-	declare("current_catalog", text, 0, always(datum.Text(ast.Catalog)))
+	declare("current_database", text, 0, asks(currentDatabase))
+	declare("current_catalog", text, 0, asks(currentDatabase))
 	// pg_catalog holds expressions as their text.
 	declare("pg_get_expr", text, 1, computes(func(args []datum.Datum) datum.Datum { return args[0] }), text, oid, boolean)
 	declare("pg_size_pretty", text, 0, computes(prettySize), types.Int8)
@@ -146,13 +144,6 @@ func declareVectors() {
 			}, nil
 		},
 	})
-}
-
-func currentSchemas(s *Session, args []datum.Datum) (datum.Datum, error) {
-	if args[0].AsBool() {
-		return datum.List(datum.Text(systemtable.PGCatalog), datum.Text(s.namespace)), nil
-	}
-	return datum.List(datum.Text(s.namespace)), nil
 }
 
 func encodingNumber(args []datum.Datum) datum.Datum {

@@ -34,7 +34,8 @@ func typeRowOf(oid uint32) *typeRow {
 }
 
 func (s *Session) enums() []catalogview.Type {
-	return slices.SortedFunc(maps.Values(s.state.Types), func(a, b catalogview.Type) int { return cmp.Compare(a.ID(), b.ID()) })
+	all := slices.SortedFunc(maps.Values(s.state.Types), func(a, b catalogview.Type) int { return cmp.Compare(a.ID(), b.ID()) })
+	return slices.DeleteFunc(all, func(t catalogview.Type) bool { return !s.path.Contains(t.Namespace()) })
 }
 
 // types adds the types that rows.txt does not list.
@@ -77,10 +78,10 @@ func (s *Session) labels(r *rows) error {
 
 // enumName is the name of an enum as format_type writes it: qualified unless it is in the session's namespace.
 func (s *Session) enumName(t catalog.EnumType) string {
-	if catalog.SameName(t.Namespace(), s.namespace) {
+	if catalog.SameName(t.Namespace(), s.path.Find(sqlfront.EnumName, t.Name())) {
 		return sqlfront.QuoteName(t.Name())
 	}
-	return sqlfront.QuoteName(t.Namespace()) + "." + sqlfront.QuoteName(t.Name())
+	return sqlfront.QuoteName(s.path.Schema(t.Namespace())) + "." + sqlfront.QuoteName(t.Name())
 }
 
 // formatType is a type's name in SQL.
@@ -103,7 +104,14 @@ func (s *Session) typeNamed(text string) uint32 {
 	}
 	text, array := strings.CutSuffix(text, "[]")
 	namespace, name := splitName(text)
-	t, ok := s.state.Type(cmp.Or(namespace, s.namespace), name)
+	if namespace != "" {
+		namespace = s.path.Namespace(namespace)
+	}
+	t, ok := s.state.Type(cmp.Or(namespace, s.path.Find(sqlfront.EnumName, name)), name)
+	if element, marked := strings.CutPrefix(name, "_"); !ok && !array && marked { // the array type's own name
+		t, ok = s.state.Type(cmp.Or(namespace, s.path.Find(sqlfront.EnumName, element)), element)
+		array = true
+	}
 	switch {
 	case !ok:
 		return 0
@@ -116,5 +124,5 @@ func (s *Session) typeNamed(text string) uint32 {
 func typeIsVisible(s *Session, a []datum.Datum) (datum.Datum, error) {
 	id, _, _ := catalog.EnumOfOID(uint32(a[0].AsInt()))
 	t, ok := s.state.Types[id]
-	return datum.Bool(!ok || catalog.SameName(t.Namespace(), s.namespace)), nil
+	return datum.Bool(!ok || catalog.SameName(t.Namespace(), s.path.Find(sqlfront.EnumName, t.Name()))), nil
 }

@@ -175,8 +175,8 @@ func (s *Session) schemaOID(name string) uint32 {
 	case systemtable.System:
 		return systemOID
 	}
-	if _, there := s.state.Namespaces[catalog.FoldName(name)]; there {
-		return nameOID(catalog.FoldName(name))
+	if _, there := s.state.Namespaces[s.path.Namespace(name)]; there {
+		return nameOID(s.path.Namespace(name))
 	}
 	return 0
 }

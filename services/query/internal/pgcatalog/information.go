@@ -18,11 +18,13 @@ func yesNo(b bool) string {
 }
 
 func (s *Session) schemata(r *rows) error {
-	for _, n := range s.state.Namespaces {
+	for _, n := range s.schemas() {
 		r.add("schema_name", n.Name, "schema_owner", datum.TextOrNull(n.CreatedBy))
 	}
 	for _, name := range []string{systemtable.InformationSchema, systemtable.PGCatalog, systemtable.System} {
-		r.add("schema_name", name)
+		if name != systemtable.System || s.path.Database == "" {
+			r.add("schema_name", name)
+		}
 	}
 	return nil
 }
@@ -70,7 +72,7 @@ func (s *Session) columnTypes(r *rows) error {
 			oid, _ := postgresType(c)
 			name, udtSchema, udtName := dataType(c, oid)
 			values := []any{"table_schema", t.schema, "table_name", t.name, "column_name", c.Name, "ordinal_position", i + 1, "column_default", datum.TextOrNull(text),
-				"is_nullable", yesNo(!c.NotNull && !c.PrimaryKey), "data_type", name, "udt_catalog", owner, "udt_schema", udtSchema,
+				"is_nullable", yesNo(!c.NotNull && !c.PrimaryKey), "data_type", name, "udt_catalog", owner, "udt_schema", s.path.Schema(udtSchema),
 				"udt_name", udtName, "dtd_identifier", strconv.Itoa(i + 1), "is_self_referencing", "NO", "is_identity", "NO", "identity_cycle", "NO",
 				"is_generated", "NEVER", "is_updatable", yesNo(t.kind == "r")}
 			r.add(append(values, sizes(c, oid)...)...)

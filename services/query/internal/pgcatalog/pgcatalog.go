@@ -218,6 +218,7 @@ func (c *Catalog) Tables() []*systemtable.Table {
 			s := c.Session(ctx, id, "")
 			s.wants = wants
 			err := fill(s, r)
+			s.nameDatabase(r)
 			return r.all, err
 		}))
 	}

@@ -43,8 +43,8 @@ const (
 )
 
 // relationsOf lists a table and its indexes. That of the order in which rows were written is part of the table, as every table has it.
-func relationsOf(t *catalog.Table) []*relation {
-	r := &relation{oid: relationOID(t), schemaOID: nameOID(t.Namespace), schema: t.ShownNamespace(), name: t.ShownName(), kind: "r", table: t, columns: t.VisibleColumns(), owner: t.Owner}
+func relationsOf(t *catalog.Table, schema string) []*relation {
+	r := &relation{oid: relationOID(t), schemaOID: nameOID(t.Namespace), schema: schema, name: t.ShownName(), kind: "r", table: t, columns: t.VisibleColumns(), owner: t.Owner}
 	out := []*relation{r}
 	if t.Kind == catalog.View {
 		r.kind = "v"
@@ -152,10 +152,10 @@ func (r *relation) constraint() string {
 func (s *Session) namespaces(r *rows) error {
 	r.add("oid", pgCatalogOID, "nspname", systemtable.PGCatalog, "nspowner", ownerOID)
 	r.add("oid", infoSchemaOID, "nspname", systemtable.InformationSchema, "nspowner", ownerOID)
-	if s.admin {
+	if s.admin && s.path.Database == "" {
 		r.add("oid", systemOID, "nspname", systemtable.System, "nspowner", ownerOID)
 	}
-	for folded, n := range s.state.Namespaces {
+	for folded, n := range s.schemas() {
 		r.add("oid", nameOID(folded), "nspname", n.Name, "nspowner", s.ownerOID(n.CreatedBy))
 	}
 	return nil
@@ -177,7 +177,7 @@ func (s *Session) relations(r *rows) error {
 		if rel.index != nil {
 			natts, row = len(rel.index.keys), 0
 		} else if rel.table != nil {
-			indexed = len(relationsOf(rel.table)) > 1
+			indexed = len(relationsOf(rel.table, rel.schema)) > 1
 		}
 		secured := rel.kind == "r" && rel.table != nil && rel.table.RowSecurity == catalog.RowSecurityEnabled
 		r.add("oid", rel.oid, "relname", rel.name, "relnamespace", rel.schemaOID, "reltype", row, "relowner", s.ownerOID(rel.owner), "relam", method, "relfilenode", rel.oid,
@@ -304,7 +304,7 @@ func checkText(c *catalog.Check) string { return "CHECK ((" + c.Condition + "))"
 func (s *Session) tables(r *rows) error {
 	for _, rel := range s.all() {
 		if rel.kind == "r" {
-			r.add("schemaname", rel.schema, "tablename", rel.name, "tableowner", s.ownerName(rel.owner), "hasindexes", rel.table != nil && len(relationsOf(rel.table)) > 1)
+			r.add("schemaname", rel.schema, "tablename", rel.name, "tableowner", s.ownerName(rel.owner), "hasindexes", rel.table != nil && len(relationsOf(rel.table, rel.schema)) > 1)
 		}
 	}
 	return nil

@@ -80,7 +80,7 @@ func (s *Session) users(r *rows) error {
 	return err
 }
 
-// databases are the names that a client may connect to: the server's, and each namespace.
+// databases are the names that a client may connect to: the server's, and each namespace that is no schema of one.
 func (s *Session) databases(r *rows) error {
 	add := func(oid uint32, name, owner string) {
 		r.add("oid", oid, "datname", name, "datdba", s.ownerOID(owner), "encoding", utf8, "datlocprovider", "c", "datallowconn", true, "datconnlimit", -1,
@@ -88,7 +88,7 @@ func (s *Session) databases(r *rows) error {
 	}
 	add(databaseOID, ast.Catalog, "")
 	for folded, n := range s.state.Namespaces {
-		if folded != ast.Catalog {
+		if folded != ast.Catalog && (n.Database == "" || n.Database == folded) {
 			add(nameOID(folded), n.Name, n.CreatedBy)
 		}
 	}

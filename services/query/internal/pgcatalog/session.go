@@ -11,16 +11,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/access"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/pgtables"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 )
 
 // Session is the catalog as one caller sees it at one moment. It serves one statement.
 type Session struct {
-	c         *Catalog
-	ctx       context.Context //nolint:containedctx // the statement's
-	id        catalog.Identity
-	namespace string
-	state     *catalogview.State
+	c   *Catalog
+	ctx context.Context //nolint:containedctx // the statement's
+	id  catalog.Identity
+	// path says which namespaces are listed, under which names, and where unqualified names are looked up.
+	path  searchpath.Path
+	state *catalogview.State
 	// admin: the caller may list accounts, and so know the owners of things.
 	admin bool
 	// settings are those of the client's connection.
@@ -34,7 +37,8 @@ type Session struct {
 
 // Session begins one. Unqualified names are looked for in the namespace.
 func (c *Catalog) Session(ctx context.Context, id catalog.Identity, namespace string) *Session {
-	s := &Session{c: c, ctx: ctx, id: id, namespace: namespace, state: c.View.State(), admin: access.Can(id.Role, access.ShowUsers) == nil}
+	s := &Session{c: c, ctx: ctx, id: id, state: c.View.State(), admin: access.Can(id.Role, access.ShowUsers) == nil}
+	s.path = searchpath.FromContext(ctx, s.state, namespace)
 	s.relationsOnce, s.byOIDOnce = sync.OnceValue(s.list), sync.OnceValue(s.index)
 	return s
 }
@@ -43,12 +47,12 @@ func (c *Catalog) Session(ctx context.Context, id catalog.Identity, namespace st
 func (s *Session) list() []*relation {
 	var out []*relation
 	for _, t := range systemtable.Visible(s.state, s.id) {
-		if s.wants == nil || s.wants(t) {
-			out = append(out, relationsOf(t)...)
+		if s.path.Contains(t.Namespace) && (s.wants == nil || s.wants(t)) {
+			out = append(out, relationsOf(t, s.path.Schema(t.ShownNamespace()))...)
 		}
 	}
 	for i, t := range systemtable.Builtin() {
-		if systemtable.CanRead(s.id, t) == nil {
+		if s.path.Database == "" && systemtable.CanRead(s.id, t) == nil {
 			out = append(out, &relation{oid: systemTableOID + uint32(i), schemaOID: systemOID, schema: t.Namespace, name: t.Name, kind: "v", columns: t.Columns})
 		}
 	}
@@ -88,7 +92,14 @@ func (s *Session) named(schema, name string) *relation {
 
 // visible reports whether a relation is found by its name alone.
 func (s *Session) visible(r *relation) bool {
-	return r.schema == systemtable.PGCatalog || catalog.SameName(r.schema, pgtables.SearchPath(s.namespace, r.name))
+	if r.table == nil {
+		return r.schema == systemtable.PGCatalog || r.schema == s.path.Current
+	}
+	kind := sqlfront.RelationName
+	if r.index != nil {
+		kind = sqlfront.IndexName
+	}
+	return r.table.Namespace == pgtables.SearchPath(s.path.Find(kind, r.name), r.name)
 }
 
 // typeRow is what functions need of pg_type.

@@ -42,7 +42,7 @@ func setStatement(n *pg.VariableSetStmt) (*statement, error) {
 			}
 			values[i] = constantText(arg.GetAConst())
 		}
-		change = func(s *step) error { return s.set(name, strings.Join(values, ", "), local) }
+		change = func(s *step) error { return s.set(name, s.joinValues(name, values), local) }
 	}
 	out.run = func(s *step) error {
 		if local && s.state.GetTransaction() == nil {
@@ -108,7 +108,7 @@ func (s *step) set(name, value string, local bool) error {
 	case known.ofTransaction:
 		return s.setMode(name, value)
 	case name == searchPath:
-		if value, err = s.namespaceOf(value); err != nil {
+		if value, err = s.readSearchPath(value); err != nil {
 			return err
 		}
 	}
@@ -135,23 +135,6 @@ func (s *step) keep(name, value string) error {
 		code = dberr.PermissionDenied
 	}
 	return dberr.New(code, "%s is %s here and cannot be changed", name, present)
-}
-
-// namespaceOf returns the first namespace of a search path that exists.
-func (s *step) namespaceOf(path string) (string, error) {
-	if path == "" { // pg_dump starts with this
-		return "", dberr.New(dberr.Unsupported, "search_path cannot be empty. For dumps use BACKUP DATABASE, the shell's kalam export, or COPY instead of pg_dump")
-	}
-	for name := range strings.SplitSeq(path, ",") {
-		name = catalog.FoldName(strings.Trim(name, " \t\r\n\"'"))
-		if _, exists := s.catalog.Namespaces[name]; exists {
-			return name, nil
-		}
-		if name == "public" {
-			return s.state.GetDatabase(), nil
-		}
-	}
-	return "", dberr.New(dberr.NamespaceNotFound, "search_path: there is no namespace %s", path)
 }
 
 // reset returns a setting to the value that the client connected with.

@@ -81,7 +81,7 @@ var settings = map[string]setting{
 	"lock_timeout":                        {read: readDuration, initial: "0"},
 	"statement_timeout":                   {read: readDuration, initial: "0"},
 	"timezone":                            {read: readZone, initial: "UTC", shown: "TimeZone"},
-	searchPath:                            {read: readAny, derive: func(s *step) string { return s.state.GetDatabase() }},
+	searchPath:                            {read: readAny, derive: (*step).defaultSearchPath},
 
 	isolation:                  {read: readIsolation, ofTransaction: true},
 	readOnly:                   {read: readSwitch, ofTransaction: true},

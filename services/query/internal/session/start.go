@@ -18,7 +18,8 @@ func (s *step) start() error {
 	if err != nil {
 		return err
 	}
-	s.state, s.edited = &queryv1.SessionState{Database: database, ProcessId: s.req.GetStart().GetProcessId()}, true
+	s.state, s.edited = &queryv1.SessionState{Database: database, IsDatabase: s.catalog.DatabaseOf(database) != "",
+		ProcessId: s.req.GetStart().GetProcessId()}, true
 	if err := s.options(parameters["options"]); err != nil { // As in PostgreSQL, the other parameters override these.
 		return err
 	}
@@ -46,8 +47,11 @@ var usualDatabases = map[string]bool{"": true, "postgres": true, "kalam": true, 
 
 // database is the namespace that a client's database names. libpq sends the user's name if it is given none.
 func (s *step) database(name, user string) (string, error) {
-	if _, exists := s.catalog.Namespaces[name]; exists {
+	if n, exists := s.catalog.Namespaces[name]; exists && n.Database == "" {
 		return name, nil
+	}
+	if folded := catalog.FoldName(name); folded != "" && s.catalog.Namespaces[folded].Database == folded {
+		return folded, nil
 	}
 	if usualDatabases[name] || name == user {
 		return catalog.DefaultNamespace, nil

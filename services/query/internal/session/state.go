@@ -149,7 +149,7 @@ var (
 
 // session derives what the gateway needs from the state.
 func (s *step) session() *queryv1.Session {
-	out := &queryv1.Session{State: s.state, Namespace: s.show(searchPath), ReadOnly: s.show(readOnly) == on,
+	out := &queryv1.Session{State: s.state, Namespace: s.requestNamespace(), ReadOnly: s.show(readOnly) == on,
 		StatementTimeoutMs: s.milliseconds("statement_timeout"), Implicit: s.state.GetTransaction().GetImplicit()}
 	t, level := s.state.GetTransaction(), s.show(isolation)
 	if out.GetReadOnly() || t != nil && (level == serializable || level == repeatableRead) {

@@ -69,7 +69,7 @@ func (t *TypeName) String() string {
 // Expression is the expression of a DEFAULT, or the condition of a CHECK constraint or a policy.
 type Expression struct {
 	Place
-	// Text is the source text, which ParseCondition reads.
+	// Text is the source text, which ParseCondition reads. Schemas of a database are written as their namespaces.
 	Text string
 	// Tree is SELECT Text with positions in the request, and Node its only result.
 	Tree *ast.Tree `json:"-"`
@@ -82,7 +82,8 @@ func (r *reader) expression(from, to int) (*Expression, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newExpression(r.placeAt(from), r.request[r.tokens[from].start:r.tokens[to-1].end], tree), nil
+	changed, err := r.resolveTree(tree)
+	return newExpression(r.placeAt(from), requalify(r.request, r.tokens[from:to], changed), tree), err
 }
 
 func newExpression(at Place, text string, tree *ast.Tree) *Expression {

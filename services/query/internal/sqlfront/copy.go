@@ -28,7 +28,7 @@ func (*Copy) Command() string { return "COPY" }
 
 func (r *reader) copy() (Statement, error) {
 	src, tokens := r.source(), r.tokens[r.pos:]
-	tree, err := parseTree(r.request, "", tokens)
+	tree, err := r.parseResolved("", tokens)
 	if err != nil {
 		return nil, err
 	}

@@ -129,7 +129,7 @@ const typeModifierMax = 1 << 30
 
 func (d *translator) typeName(n *pg.TypeName) (TypeName, error) {
 	at := d.tokenAt(n.GetLocation())
-	name, err := d.qualified(stringsOf(n.GetNames())...)
+	name, err := d.qualified(EnumName, stringsOf(n.GetNames())...)
 	t := TypeName{Place: d.placeAt(at), Schema: name.Namespace, Name: name.Name, ArrayDimensions: len(n.GetArrayBounds())}
 	for _, m := range n.GetTypmods() {
 		v := m.GetAConst().GetIval()

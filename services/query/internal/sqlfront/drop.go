@@ -3,6 +3,8 @@ package sqlfront
 // PostgreSQL has one kind of node for DROP and one for RENAME, whatever the object is. This file translates both.
 
 import (
+	"cmp"
+
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
@@ -10,16 +12,19 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
 
+// nameKinds are the kinds of the names of objects that are dropped or renamed.
+var nameKinds = map[pg.ObjectType]NameKind{pg.ObjectType_OBJECT_INDEX: IndexName, pg.ObjectType_OBJECT_TYPE: EnumName}
+
 // drop translates DROP. Nothing depends on an index or a policy, so CASCADE asks for nothing more there.
 func (d *translator) drop(n *pg.DropStmt) (Statement, error) {
 	src, kind := d.source(), n.GetRemoveType()
 	ifExists, cascade := n.GetMissingOk(), n.GetBehavior() == pg.DropBehavior_DROP_CASCADE
 	if kind == pg.ObjectType_OBJECT_POLICY {
 		parts := stringsOf(n.GetObjects()[0].GetList().GetItems()) // the table's name, then the policy's
-		on, err := d.qualified(parts[:len(parts)-1]...)
+		on, err := d.qualified(RelationName, parts[:len(parts)-1]...)
 		return &DropPolicy{Source: src, Name: d.asWritten(parts[len(parts)-1]), On: on, IfExists: ifExists}, err
 	}
-	names, err := d.objectNames(n.GetObjects()...)
+	names, err := d.objectNames(cmp.Or(nameKinds[kind], RelationName), n.GetObjects()...)
 	switch {
 	case err != nil:
 		return nil, err
@@ -39,12 +44,13 @@ func (d *translator) drop(n *pg.DropStmt) (Statement, error) {
 	// DROP NAMESPACE drops the contents too, unless it says RESTRICT.
 	last := len(d.tokens) - 1
 	restrict := d.wordAt(last) == "restrict" && last > 2 && (!ifExists || last > 4)
-	return &DropNamespace{Source: src, Namespace: names[0].Name, IfExists: ifExists, Cascade: cascade,
-		Empty: restrict || !cascade && d.wordAt(1) == "schema"}, nil
+	namespace, err := d.schemaNamespace(names[0].Name)
+	return &DropNamespace{Source: src, Namespace: namespace, IfExists: ifExists, Cascade: cascade,
+		Empty: restrict || !cascade && d.wordAt(1) == "schema"}, err
 }
 
 // objectNames reads names in the three forms that the tree has for them.
-func (d *translator) objectNames(objects ...*pg.Node) (names []ast.Name, err error) {
+func (d *translator) objectNames(kind NameKind, objects ...*pg.Node) (names []ast.Name, err error) {
 	names = make([]ast.Name, len(objects))
 	for i, object := range objects {
 		parts := []*pg.Node{object}
@@ -55,7 +61,7 @@ func (d *translator) objectNames(objects ...*pg.Node) (names []ast.Name, err err
 				return nil, d.failAt(d.tokenAt(t.GetLocation()), dberr.InvalidSQL, "give the name of the type alone")
 			}
 		}
-		if names[i], err = d.qualified(stringsOf(parts)...); err != nil {
+		if names[i], err = d.qualified(kind, stringsOf(parts)...); err != nil {
 			return nil, err
 		}
 	}
@@ -66,14 +72,14 @@ func (d *translator) objectNames(objects ...*pg.Node) (names []ast.Name, err err
 func (d *translator) rename(n *pg.RenameStmt) (Statement, error) {
 	src, last := d.source(), len(d.tokens)-1
 	if n.GetRenameType() == pg.ObjectType_OBJECT_TYPE {
-		names, err := d.objectNames(n.GetObject())
+		names, err := d.objectNames(EnumName, n.GetObject())
 		if err != nil {
 			return nil, err
 		}
 		to, err := d.declared("type", n.GetNewname(), last, checkName("type"))
 		return &RenameType{Source: src, Type: names[0], To: to}, err
 	}
-	name, err := d.relation(n.GetRelation())
+	name, err := d.relation(cmp.Or(nameKinds[n.GetRenameType()], RelationName), n.GetRelation())
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (*DropType) Command() string        { return "DROP TYPE" }
 func (d *translator) createEnum(n *pg.CreateEnumStmt) (_ Statement, err error) {
 	s := &CreateEnum{Source: d.source(), Labels: stringsOf(n.GetVals())}
 	parts := stringsOf(n.GetTypeName())
-	if s.Type, err = d.qualified(parts...); err != nil {
+	if s.Type, err = d.qualified(NewName, parts...); err != nil {
 		return nil, err
 	}
 	s.Written, err = d.declared("type", parts[len(parts)-1], 2, checkName("type"))
@@ -66,7 +66,7 @@ func (d *translator) createEnum(n *pg.CreateEnumStmt) (_ Statement, err error) {
 
 // alterEnum looks at the last tokens, because the tree does not tell an empty label from a missing one.
 func (d *translator) alterEnum(n *pg.AlterEnumStmt) (Statement, error) {
-	name, err := d.qualified(stringsOf(n.GetTypeName())...)
+	name, err := d.qualified(EnumName, stringsOf(n.GetTypeName())...)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
@@ -54,27 +53,6 @@ func TestTreesGrowWithTheirText(t *testing.T) {
 		}
 		if nodes > nodesPerByte*len(c.sql)+nodesPerRequest {
 			t.Errorf("%s: %d nodes for %d bytes", c.name, nodes, len(c.sql))
-		}
-	}
-}
-
-func TestListsOfParametersAreBounded(t *testing.T) {
-	long := "{1" + strings.Repeat(",1", 9999) + "}"
-	for _, c := range []struct {
-		condition, array string
-		refused          bool
-	}{
-		{"a > ANY($1) AND b = ANY($1)", long, false},
-		{wrapped("(%s > ANY($1))", 40), "{t,f}", true},
-		{"a" + strings.Repeat(" OR b = ANY($1)", 100), long, true},
-	} {
-		statements, err := Parse("DELETE FROM t WHERE "+c.condition, Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = WithArrays(statements[0], []datum.Datum{datum.Text(c.array)}, Limits{})
-		if c.refused != (err != nil) || err != nil && !dberr.Is(err, dberr.LimitExceeded) {
-			t.Errorf("%.40s: %v", c.condition, err)
 		}
 	}
 }

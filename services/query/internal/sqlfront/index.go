@@ -125,7 +125,7 @@ func (d *translator) index(n *pg.IndexStmt) (_ Statement, err error) {
 			return nil, err
 		}
 	}
-	if s.Table, err = d.relation(n.GetRelation()); err != nil {
+	if s.Table, err = d.relation(RelationName, n.GetRelation()); err != nil {
 		return nil, err
 	}
 	if method := n.GetAccessMethod(); d.folded(method) != "btree" {
@@ -143,8 +143,7 @@ func (d *translator) indexColumns(n *pg.IndexStmt) (columns []IndexColumn, err e
 	for _, param := range n.GetIndexParams() {
 		e := param.GetIndexElem()
 		if parts := stringsOf(e.GetOpclass()); len(parts) > 0 {
-			class, err := d.qualified(parts...)
-			if err != nil || !byteOrders[class.Name] || class.Namespace != "" && class.Namespace != "pg_catalog" {
+			if class := d.folded(parts[len(parts)-1]); !byteOrders[class] || len(parts) > 2 || len(parts) == 2 && d.folded(parts[0]) != "pg_catalog" {
 				return nil, d.failAt(d.tokenOf(parts[0], d.first), dberr.Unsupported, "the operator class %s is not supported", class)
 			}
 		}

@@ -1,6 +1,7 @@
 package sqlfront
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"strconv"
@@ -43,7 +44,13 @@ func (d *translator) createNamespace() (Statement, error) {
 		return nil, err
 	}
 	s.IfNotExists = stmt.GetCreateSchemaStmt().GetIfNotExists()
-	s.Namespace, err = d.declared("namespace", stmt.GetCreateSchemaStmt().GetSchemaname(), at, checkNamespaceName)
+	s.Namespace, err = d.declared("namespace", stmt.GetCreateSchemaStmt().GetSchemaname(), at, func(name string) error {
+		namespace, err := d.schemaNamespace(name)
+		return cmp.Or(err, catalog.CheckWrittenName("namespace", name), checkNamespaceName(namespace))
+	})
+	if err == nil {
+		s.Namespace, err = d.schemaNamespace(s.Namespace)
+	}
 	return s, err
 }
 

@@ -25,7 +25,7 @@ func (r *reader) executeAs() (Statement, error) {
 	if len(inner) == 0 {
 		return nil, r.unexpected("a statement")
 	}
-	if s.Inner, err = newReader(r.request, inner).statement(); err != nil {
+	if s.Inner, err = r.within(inner).statement(); err != nil {
 		return nil, err
 	}
 	switch s.Inner.(type) {
@@ -63,7 +63,7 @@ func (r *reader) explain() (Statement, error) {
 		return nil, r.unexpected("a statement")
 	}
 	var err error
-	if s.Inner, err = newReader(r.request, r.tokens[r.pos:]).statement(); err != nil {
+	if s.Inner, err = r.within(r.tokens[r.pos:]).statement(); err != nil {
 		return nil, err
 	}
 	switch s.Inner.(type) {
@@ -94,11 +94,11 @@ func (r *reader) subscribe() (Statement, error) {
 	if w := r.word(0); w == "select" || w == "with" || r.raw(query[0]) == "(" {
 		prefix = ""
 	}
-	tree, err := parseTree(r.request, prefix, query)
+	tree, err := r.parseResolved(prefix, query)
 	if err != nil {
 		return nil, err
 	}
-	inner, err := fromTree(newReader(r.request, query).source(), tree)
+	inner, err := fromTree(r.within(query).source(), tree)
 	if err != nil {
 		return nil, err
 	}

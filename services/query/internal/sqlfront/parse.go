@@ -7,7 +7,7 @@
 //	                                                 (translate.go, respell.go; clauses.go lists what is implemented)
 //	topics, storages, accounts, jobs, backups        a small recursive-descent reader over the tokens (reader.go)
 //
-// Nothing is looked up here: privileges, tables and types are the business of access, ddl, dml and the planner.
+// Only the schemas of a database are looked up here (names.go): privileges, tables and types are the business of access, ddl, dml and the planner.
 //
 // It is one package because all statements share the tokens and the steps of one reader: apart, they would need each
 // of its thirty steps exported.
@@ -25,7 +25,10 @@ import (
 // Parse reads a request: one statement or several, separated by semicolons. Errors are InvalidSQL
 // with the line and column of the request, LimitExceeded, or Unsupported for what the grammar knows
 // and this version refuses.
-func Parse(text string, limits Limits) ([]Statement, error) {
+func Parse(text string, limits Limits) ([]Statement, error) { return ParseIn(text, limits, nil) }
+
+// ParseIn is Parse for a request in a database, whose names are resolved by names.
+func ParseIn(text string, limits Limits, names Names) ([]Statement, error) {
 	limits = limits.withDefaults()
 	if err := limits.checkText(text); err != nil {
 		return nil, err
@@ -46,7 +49,7 @@ func Parse(text string, limits Limits) ([]Statement, error) {
 		if err := limits.checkDepth(text, piece); err != nil {
 			return nil, err
 		}
-		s, err := newReader(text, piece).statement()
+		s, err := readStatement(text, piece, names)
 		if err != nil {
 			return nil, err
 		}
@@ -82,6 +85,15 @@ func parseTree(request, prefix string, tokens []token) (*ast.Tree, error) {
 	}
 	quoted := slices.ContainsFunc(tokens, func(t token) bool { return t.kind == tokQuoted })
 	return ast.Parse(request, prefix+text, from-len(prefix), long, quoted)
+}
+
+// parseResolved is parseTree for tokens of the reader's statement.
+func (r *reader) parseResolved(prefix string, tokens []token) (*ast.Tree, error) {
+	tree, err := parseTree(r.request, prefix, tokens)
+	if err == nil {
+		_, err = r.resolveTree(tree)
+	}
+	return tree, err
 }
 
 // callableKeywords may be written with empty parentheses here, which PostgreSQL does not allow.

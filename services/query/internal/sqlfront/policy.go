@@ -72,7 +72,7 @@ func (d *translator) createPolicy(n *pg.CreatePolicyStmt) (_ Statement, err erro
 	if p.Name, err = d.declared("policy", n.GetPolicyName(), 2, catalog.CheckWrittenPolicy); err != nil {
 		return nil, err
 	}
-	if s.On, err = d.relation(n.GetTable()); err != nil {
+	if s.On, err = d.relation(RelationName, n.GetTable()); err != nil {
 		return nil, err
 	}
 	using, check, err := d.policyConditions(n.GetQual(), n.GetWithCheck())
@@ -90,7 +90,7 @@ func (d *translator) createPolicy(n *pg.CreatePolicyStmt) (_ Statement, err erro
 
 func (d *translator) alterPolicy(n *pg.AlterPolicyStmt) (_ Statement, err error) {
 	s := &AlterPolicy{Source: d.source(), Name: d.asWritten(n.GetPolicyName()), Roles: d.policyRoles(n.GetRoles())}
-	if s.On, err = d.relation(n.GetTable()); err != nil {
+	if s.On, err = d.relation(RelationName, n.GetTable()); err != nil {
 		return nil, err
 	}
 	s.Using, s.Check, err = d.policyConditions(n.GetQual(), n.GetWithCheck())
@@ -193,10 +193,24 @@ func PolicyConditions(t *catalog.Table, p *catalog.Policy) (using, check string)
 	return renameNamespaces(p.Using, p.UsingFormerNamespaces, to), renameNamespaces(p.Check, p.CheckFormerNamespaces, to)
 }
 
+// renamedNamespace is the present name of a namespace; "" if it is none of the former ones. A former name that ends
+// with the separator of schemas stands for all namespaces of a database.
+func renamedNamespace(name string, former []string, to string) string {
+	database, schema := catalog.SplitSchema(catalog.FoldName(name))
+	if slices.Contains(former, database+catalog.SchemaSeparator) {
+		database, _ = catalog.SplitSchema(to)
+		return catalog.SchemaNamespace(database, schema)
+	}
+	if slices.Contains(former, catalog.FoldName(name)) {
+		return to
+	}
+	return ""
+}
+
 // renameNamespaces replaces namespaces in the qualified table and column names of a condition. A condition that does
 // not parse is returned as it is: binding it reports the error.
 func renameNamespaces(text string, from []string, to string) string {
-	if len(from) == 0 {
+	if len(from) == 0 || text == "" {
 		return text
 	}
 	tokens, err := lex(text)
@@ -207,31 +221,26 @@ func renameNamespaces(text string, from []string, to string) string {
 	if err != nil {
 		return text
 	}
-	before := map[int]int{} // offset of a qualified name → number of parts before its namespace
+	changed := map[int]requalified{}
+	note := func(location int32, qualifiers []string) {
+		if n := len(qualifiers); n > 0 {
+			if name := renamedNamespace(qualifiers[n-1], from, to); name != "" {
+				changed[tree.Offset(location)] = requalified{qualifiers: n, namespace: name}
+			}
+		}
+	}
 	ast.Walk(tree.Stmt, func(m proto.Message) bool {
 		switch n := m.(type) {
 		case *pg.RangeVar:
-			if slices.Contains(from, catalog.FoldName(n.GetSchemaname())) {
-				before[tree.Offset(n.GetLocation())] = min(len(n.GetCatalogname()), 1)
-			}
-		case *pg.ColumnRef:
-			at := len(n.GetFields()) - 3 // namespace.table.column
-			if at >= 0 && slices.Contains(from, catalog.FoldName(n.GetFields()[at].GetString_().GetSval())) {
-				before[tree.Offset(n.GetLocation())] = at
-			}
+			note(n.GetLocation(), slices.DeleteFunc([]string{n.GetCatalogname(), n.GetSchemaname()}, func(s string) bool { return s == "" }))
+		case *pg.ColumnRef: // namespace.table.column
+			note(n.GetLocation(), stringsOf(n.GetFields()[:max(len(n.GetFields())-2, 0)]))
+		case *pg.TypeName:
+			note(n.GetLocation(), stringsOf(n.GetNames()[:max(len(n.GetNames())-1, 0)]))
 		}
 		return true
 	})
-	var out strings.Builder
-	done := 0
-	for i, t := range tokens {
-		if parts, ok := before[t.start]; ok {
-			name := tokens[i+2*parts] // each part is followed by a dot
-			out.WriteString(text[done:name.start] + QuoteName(to))
-			done = name.end
-		}
-	}
-	return out.String() + text[done:]
+	return requalify(text, tokens[:len(tokens)-1], changed)
 }
 
 func parseCondition(request string, tokens []token) (*ast.Tree, error) {

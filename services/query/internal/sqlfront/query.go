@@ -7,14 +7,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
-	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
 
 // query reads a statement by PostgreSQL's parser.
 func (r *reader) query() (Statement, error) {
-	tree, err := parseTree(r.request, "", r.tokens[r.pos:])
+	tree, err := r.parseResolved("", r.tokens[r.pos:])
 	if err != nil {
 		return nil, err
 	}
@@ -402,7 +401,7 @@ func (s *WithChanges) Part(i int, returned []*ast.Node) (Statement, error) {
 // checkReads refuses a part that reads a table which one before it writes: PostgreSQL shows all parts the table as it was, and they run one after
 // the other here.
 func (s *WithChanges) checkReads(part Statement) error {
-	tables, reads := ast.Tables(treeOf(part).Stmt), readBy(part)
+	tables, reads := ast.Tables(TreeOf(part).Stmt), readBy(part)
 	for i, before := range s.Parts {
 		named := func(r *pg.RangeVar) bool { return r.GetSchemaname() == "" && r.GetRelname() == s.names[i] }
 		if !returns(before) && slices.ContainsFunc(tables, named) {
@@ -445,7 +444,7 @@ func writtenBy(s Statement) ast.Name {
 
 // readBy are the tables that a statement reads. Of an INSERT without ON CONFLICT its own table is none of them.
 func readBy(s Statement) []ast.Name {
-	tree := treeOf(s)
+	tree := TreeOf(s)
 	insert, ok := s.(*Insert)
 	if !ok || insert.Conflict != nil {
 		return tree.Reads()
@@ -462,25 +461,6 @@ func isWriting(m proto.Message) bool {
 		return true
 	}
 	return false
-}
-
-// NeedsLists reports whether a statement must go through WithArrays before it runs: it writes, and compares with ANY or
-// ALL of a text or parameter. A SELECT keeps its arrays, and so its plan can be cached.
-func NeedsLists(s Statement) bool {
-	switch s := s.(type) {
-	case *Explain:
-		return NeedsLists(s.Inner)
-	case *ExecuteAs:
-		return NeedsLists(s.Inner)
-	case *Select:
-		return false
-	}
-	return hasArrays(s)
-}
-
-func hasArrays(s Statement) bool {
-	tree := treeOf(s)
-	return tree != nil && tree.HasArrays()
 }
 
 // Size estimates the memory of a statement's trees, as ast.Tree.Size does.
@@ -503,42 +483,6 @@ func Size(s Statement) int {
 		return tree.Size()
 	}
 	return len(s.Text())
-}
-
-// treeOf is the tree that a statement was made of; nil when it has none.
-func treeOf(s Statement) *ast.Tree {
-	switch s := s.(type) {
-	case *Explain:
-		return treeOf(s.Inner)
-	case *ExecuteAs:
-		return treeOf(s.Inner)
-	case *WithChanges:
-		return nil
-	}
-	return TreeOf(s)
-}
-
-// WithArrays is the statement with the lists that its parameters hold. It has no text, as its plan is good for these values only.
-func WithArrays(s Statement, params []datum.Datum, limits Limits) (Statement, error) {
-	var err error
-	switch s := s.(type) {
-	case *ExecuteAs:
-		outer := *s
-		outer.Inner, err = WithArrays(s.Inner, params, limits)
-		return &outer, err
-	case *Explain:
-		outer := *s
-		outer.Inner, err = WithArrays(s.Inner, params, limits)
-		return &outer, err
-	}
-	if !hasArrays(s) {
-		return s, nil
-	}
-	tree, err := treeOf(s).WithArrays(params, limits.withDefaults().ListItems)
-	if err != nil {
-		return nil, err
-	}
-	return fromTree(Source{offset: s.Offset()}, tree)
 }
 
 // TreeOf is the parse tree of a statement that can have parameters; nil for others.

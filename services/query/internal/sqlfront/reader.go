@@ -52,30 +52,20 @@ func unquoteName(raw string) string {
 	return strings.ReplaceAll(raw[1:len(raw)-1], quote+quote, quote)
 }
 
-// name reads [ns.]name.
-func (r *reader) name(what string) (ast.Name, error) {
-	first, err := r.identifier(what)
-	if err != nil {
-		return ast.Name{}, err
-	}
-	parts := []string{first}
-	for r.acceptPunct(".") {
+// name reads [ns.]name of a table or view.
+func (r *reader) name(what string) (ast.Name, error) { return r.nameOf(RelationName, what) }
+
+// nameOf reads [ns.]name.
+func (r *reader) nameOf(kind NameKind, what string) (ast.Name, error) {
+	var parts []string
+	for more := true; more; more = r.acceptPunct(".") {
 		part, err := r.identifier(what)
 		if err != nil {
 			return ast.Name{}, err
 		}
 		parts = append(parts, part)
 	}
-	if len(parts) == 3 && parts[0] == ast.Catalog {
-		parts = parts[1:]
-	}
-	switch len(parts) {
-	case 1:
-		return ast.Name{Name: first}, nil
-	case 2:
-		return ast.Name{Namespace: parts[0], Name: parts[1]}, nil
-	}
-	return ast.Name{}, r.fail(dberr.InvalidSQL, -1, "a table is named namespace.table, not %s", strings.Join(parts, "."))
+	return r.resolveName(kind, parts, r.pos-1)
 }
 
 // text reads a string literal.
@@ -183,16 +173,23 @@ type reader struct {
 	pos     int
 	// values are the parameters while Bind reads the statement again, and nil while it is parsed.
 	values []datum.Datum
+	// resolution is nil outside a database.
+	resolution *resolution
 }
 
 func newReader(request string, tokens []token) *reader {
 	return &reader{request: request, tokens: tokens}
 }
 
+// within makes a reader for a statement inside this one.
+func (r *reader) within(tokens []token) *reader {
+	return &reader{request: r.request, tokens: tokens, resolution: r.resolution}
+}
+
 // source is what the statement's types embed.
 func (r *reader) source() Source {
 	from, to := r.tokens[0].start, r.tokens[len(r.tokens)-1].end
-	s := Source{text: r.request[from:to], offset: from}
+	s := Source{text: r.request[from:to], offset: from, request: r.request, resolution: r.resolution}
 	for _, t := range r.tokens {
 		if t.kind == tokParam {
 			n, _ := strconv.Atoi(r.raw(t)[1:]) // checkDepth has read it

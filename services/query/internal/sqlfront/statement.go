@@ -17,6 +17,8 @@ type Statement interface {
 	Command() string
 	// Params is the highest number of its parameters, 0 without any. What looks like one in a string is none.
 	Params() int
+	// place is the Source that the statement embeds.
+	place() Source
 }
 
 // Source is embedded in every statement and says where it stands in the request.
@@ -24,7 +26,12 @@ type Source struct {
 	text   string
 	offset int
 	params int
+	// request is the whole text. resolution is nil outside a database (names.go).
+	request    string
+	resolution *resolution
 }
+
+func (s Source) place() Source { return s }
 
 // Text is the statement as the user wrote it, without the separating semicolon.
 func (s Source) Text() string { return s.text }

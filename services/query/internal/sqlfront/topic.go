@@ -145,7 +145,7 @@ func (r *reader) grantTopic() (Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	preposition := "to"
@@ -170,7 +170,7 @@ func (r *reader) createTopic() (Statement, error) {
 	r.pos += 2
 	s.IfNotExists = r.ifNotExists()
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(NewName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	r.pos-- // the last part once more, with its letters
@@ -236,7 +236,7 @@ func (r *reader) alterTopic() (Statement, error) {
 	s := &AlterTopic{Source: r.source()}
 	r.pos += 2
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	switch {
@@ -347,7 +347,7 @@ func (r *reader) dropTopic() (Statement, error) {
 	r.pos += 2
 	s.IfExists = r.ifExists()
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	return r.end(s)
@@ -357,7 +357,7 @@ func (r *reader) clearTopic() (Statement, error) {
 	s := &ClearTopic{Source: r.source()}
 	r.pos += 2
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	return r.end(s)
@@ -370,7 +370,7 @@ func (r *reader) consume() (Statement, error) {
 		return nil, err
 	}
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	for err == nil && !r.done() {
@@ -435,7 +435,7 @@ func (r *reader) ack() (Statement, error) {
 	s := &Ack{Source: r.source()}
 	r.pos++
 	var err error
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	if err = r.expect("group"); err == nil {
@@ -490,7 +490,7 @@ func (r *reader) resetGroup() (Statement, error) {
 	if err := r.expect("on"); err != nil {
 		return nil, err
 	}
-	if s.Topic, err = r.name(nameOfTopic); err != nil {
+	if s.Topic, err = r.nameOf(TopicName, nameOfTopic); err != nil {
 		return nil, err
 	}
 	if r.accept("partition") {

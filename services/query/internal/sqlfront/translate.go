@@ -258,31 +258,27 @@ func checkName(what string) func(name string) error {
 	return func(name string) error { return catalog.CheckWrittenName(what, name) }
 }
 
-// qualified reads [kalam.][namespace.]name.
-func (d *translator) qualified(parts ...string) (ast.Name, error) {
-	names := make([]string, len(parts))
+// qualified reads [[database.]namespace.]name.
+func (d *translator) qualified(kind NameKind, parts ...string) (ast.Name, error) {
+	names, at := make([]string, len(parts)), d.first
 	for i, part := range parts {
 		names[i] = d.folded(part)
 	}
-	switch n := len(names); {
-	case n == 1:
-		return ast.Name{Name: names[0]}, nil
-	case n == 2, n == 3 && names[0] == ast.Catalog:
-		return ast.Name{Namespace: names[n-2], Name: names[n-1]}, nil
+	if len(parts) > 2 && names[0] != ast.Catalog && d.resolution == nil { // an error follows
+		at = d.tokenOf(parts[0], d.first)
 	}
-	return ast.Name{}, d.failAt(d.tokenOf(parts[0], d.first), dberr.InvalidSQL, "a name has the form namespace.name, not %s",
-		strings.Join(names, "."))
+	return d.resolveName(kind, names, at)
 }
 
 // relation is the name of a table, view or index.
-func (d *translator) relation(n *pg.RangeVar) (ast.Name, error) {
+func (d *translator) relation(kind NameKind, n *pg.RangeVar) (ast.Name, error) {
 	parts := []string{n.GetCatalogname(), n.GetSchemaname(), n.GetRelname()}
-	return d.qualified(slices.DeleteFunc(parts, func(s string) bool { return s == "" })...)
+	return d.qualified(kind, slices.DeleteFunc(parts, func(s string) bool { return s == "" })...)
 }
 
 // newRelation is relation for a table or view that is created. written is its own name as it was written.
 func (d *translator) newRelation(what string, n *pg.RangeVar) (name ast.Name, written string, err error) {
-	if name, err = d.relation(n); err == nil {
+	if name, err = d.relation(NewName, n); err == nil {
 		written, err = d.declared(what, n.GetRelname(), d.tokenAt(n.GetLocation()), checkName(what))
 	}
 	return name, written, err

@@ -144,7 +144,7 @@ func (r *reader) viewQuery(s *CreateView) error {
 		at := slices.IndexFunc(tokens, func(t token) bool { return t.kind == tokParam })
 		return r.fail(dberr.InvalidSQL, max(at, 0), "there is no parameter %s: a view cannot have parameters, so write the value as a literal", r.raw(r.at(max(at, 0))))
 	}
-	tree, err := parseTree(r.request, "", tokens)
+	tree, err := r.parseResolved("", tokens)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,8 @@ func (r *reader) viewQuery(s *CreateView) error {
 		return r.fail(dberr.InvalidSQL, 0, "a view is a SELECT")
 	}
 	s.Stored = tree.With(ast.Clone(tree.Stmt))
-	query, err := fromTree(Source{text: r.request[tokens[0].start:tokens[len(tokens)-1].end], offset: tokens[0].start}, tree)
+	query, err := fromTree(Source{text: r.request[tokens[0].start:tokens[len(tokens)-1].end], offset: tokens[0].start,
+		resolution: r.resolution}, tree)
 	if err != nil {
 		return err
 	}

@@ -66,10 +66,6 @@ func (e *Executor) check(ctx context.Context, c call, s sqlfront.Statement) erro
 	if d := e.definition(s); d != nil {
 		return d.allowed(ctx, c)
 	}
-	switch s.(type) {
-	case *sqlfront.DropDatabase:
-		return unsupported(s)
-	}
 	return e.checkTables(c, s)
 }
 

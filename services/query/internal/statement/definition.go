@@ -8,6 +8,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/audit"
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
@@ -54,6 +55,8 @@ func (e *Executor) command(s sqlfront.Statement) *definition {
 		return does(access.ManageNamespaces, e.DDL.CreateNamespace, s)
 	case *sqlfront.CreateDatabase:
 		return does(access.ManageNamespaces, e.DDL.CreateDatabase, s)
+	case *sqlfront.DropDatabase:
+		return doesIn(access.ManageNamespaces, e.DDL.DropDatabase, s)
 	case *sqlfront.AlterNamespace:
 		return does(access.ManageNamespaces, e.DDL.AlterNamespace, s)
 	case *sqlfront.DropNamespace:
@@ -346,6 +349,7 @@ func (t *openTransaction) commitDefined(ctx context.Context, tx *transaction.Tra
 	for _, r := range t.records {
 		records = append(records, r.Record)
 	}
+	before := draft.Base().State().Namespaces
 	waits := e.Audit.Wait(records...)
 	made, err := draft.Define(audit.NewContext(ctx, waits), e.Now().UnixMicro(), tx.Wrote(draft.Made))
 	if err != nil {
@@ -359,7 +363,7 @@ func (t *openTransaction) commitDefined(ctx context.Context, tx *transaction.Tra
 	if tx.Writes() || tx.Acknowledges() {
 		if resp, remembered, err = e.Writer.Commit(ctx, tx, returnRows); err != nil {
 			t.audit(err)
-			return nil, false, t.withoutRows(ctx, err)
+			return nil, false, t.withoutRows(ctx, err, before)
 		}
 	}
 	last := map[uint32]*catalogv1.Table{}
@@ -387,8 +391,9 @@ func (t *openTransaction) audit(err error) {
 	}
 }
 
-// withoutRows ends a transaction whose definitions are made and whose rows were refused.
-func (t *openTransaction) withoutRows(ctx context.Context, refused error) error {
+// withoutRows ends a transaction whose definitions are made and whose rows were refused. before are the namespaces
+// from before it: one that it has only altered is not dropped.
+func (t *openTransaction) withoutRows(ctx context.Context, refused error, before map[string]catalogview.Namespace) error {
 	switch dberr.CodeOf(refused) {
 	case dberr.Timeout, dberr.Canceled, dberr.Unavailable, dberr.Internal, dberr.NotLeader:
 		return dberr.New(dberr.ResultLost, "the transaction's DDL is committed, but whether its rows were written is unknown: %w", refused)
@@ -410,7 +415,7 @@ func (t *openTransaction) withoutRows(ctx context.Context, refused error) error 
 		case change.GetTypeChanged().GetId() >= draft.FirstMade():
 			undo.Commands = append(undo.Commands, &catalogv1.Command{Command: &catalogv1.Command_DropType{
 				DropType: &catalogv1.DropType{Types: []*catalogv1.EnumType{change.GetTypeChanged()}, IfExists: true}}})
-		case namespace != nil:
+		case namespace != nil && before[namespace.GetName()].Name == "":
 			undo.Commands = append(undo.Commands, &catalogv1.Command{Command: &catalogv1.Command_DropNamespace{
 				DropNamespace: &catalogv1.DropNamespace{Name: namespace.GetName(), IfExists: true}}})
 		default:

@@ -40,6 +40,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/fleet"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/listing"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/maintenance"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/subscriptionplan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/topics"
@@ -97,8 +98,10 @@ type Config struct {
 // Executor runs requests.
 type Executor struct {
 	Config
-	texts   *textCache
-	handles *handles
+	texts *textCache
+	// resolvedTexts has the texts of requests in databases, by their search paths.
+	resolvedTexts *textCache
+	handles       *handles
 	// late is the cause when a statement's time is over.
 	late error
 }
@@ -109,12 +112,16 @@ func New(cfg Config) (*Executor, error) {
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "make the cache of parsed texts: %w", err)
 	}
+	resolvedTexts, err := newTextCache(cfg.Limits.Parse)
+	if err != nil {
+		return nil, dberr.New(dberr.Internal, "make the cache of parsed texts: %w", err)
+	}
 	known, err := lru.New[handleName, *handle](handlesMax)
 	if err != nil {
 		return nil, dberr.New(dberr.Internal, "make the cache of short reads: %w", err)
 	}
 	late := dberr.New(dberr.Timeout, "the statement ran longer than allowed (limit statement_timeout, %s)", cfg.Limits.Timeout)
-	return &Executor{Config: cfg, texts: texts, handles: known, late: late}, nil
+	return &Executor{Config: cfg, texts: texts, resolvedTexts: resolvedTexts, handles: known, late: late}, nil
 }
 
 // call is a request being run. EXECUTE AS USER runs its inner statement with a copy.
@@ -123,7 +130,12 @@ type call struct {
 	// caller is who sent the request, whomever it runs as.
 	caller    catalog.Identity
 	namespace string
-	params    []datum.Datum
+	// requested is the namespace or search path of the request, and path its meaning. text and unbound are the request
+	// and its statements before they got the values of parameters. See searchpath.go.
+	requested, text string
+	path            searchpath.Path
+	unbound         []sqlfront.Statement
+	params          []datum.Datum
 	// formed are the parameters as they came, when the column that one stands for decides what it means; see paramForms.
 	formed []*queryv1.Param
 	// name is that of the request's handle, nil when it has none; see short.go.
@@ -164,6 +176,7 @@ func (e *Executor) Execute(ctx context.Context, req *queryv1.ExecuteRequest) (*q
 			return resp, nil
 		}
 	}
+	e.awaitDatabase(ctx, req.GetNamespace())
 	c, err := e.begin(catalog.IdentityFromProto(req.GetIdentity()), req.GetNamespace(), req.GetSql(), req.GetParams())
 	if err != nil {
 		return nil, err
@@ -238,7 +251,11 @@ func (e *Executor) begin(id catalog.Identity, namespace, text string, params []*
 	if err != nil {
 		return nil, err
 	}
-	p, bound, err := e.parse(text, bound)
+	path, err := searchpath.Of(e.Catalog.State(), namespace)
+	if err != nil {
+		return nil, err
+	}
+	p, bound, err := e.parse(path, text, bound)
 	if err != nil {
 		return nil, err
 	}
@@ -252,27 +269,26 @@ func (e *Executor) begin(id catalog.Identity, namespace, text string, params []*
 	if n := p.statements[0].Params(); len(params) > n { // one that is not used was meant to be: '$1' is text
 		return nil, dberr.New(dberr.InvalidArgument, "%d parameters were given, and the statement has %d: $1 is a parameter, but '$1' is a string", len(params), n)
 	}
+	unbound := p.statements
 	if p, err = p.bound(text, bound); err != nil {
 		return nil, err
 	}
-	if namespace == "" {
-		namespace = catalog.DefaultNamespace
-	}
 	left := e.Limits.ResultBytesMax
-	return &call{id: id, caller: id, namespace: fold(namespace), params: bound, formed: formed(params), rowsMax: e.Limits.RowsMax, bytesLeft: &left, parsed: p, now: e.Now()}, nil
+	return &call{id: id, caller: id, namespace: path.Current, requested: namespace, path: path, text: text, unbound: unbound,
+		params: bound, formed: formed(params), rowsMax: e.Limits.RowsMax, bytesLeft: &left, parsed: p, now: e.Now()}, nil
 }
 
 // parse parses a text. An INSERT of plain literals is parsed as one with parameters, which the cache
 // knows from the last time; when the parser does not like that form, it sees the text itself.
-func (e *Executor) parse(text string, params []datum.Datum) (*parsed, []datum.Datum, error) {
+func (e *Executor) parse(path searchpath.Path, text string, params []datum.Datum) (*parsed, []datum.Datum, error) {
 	if len(params) == 0 && len(text) <= templateBytesMax {
 		if t, literals, ok := template(text); ok {
-			if p, err := e.texts.parse(t); err == nil {
+			if p, err := e.parseIn(path, t); err == nil {
 				return p, literals, nil
 			}
 		}
 	}
-	p, err := e.texts.parse(text)
+	p, err := e.parseIn(path, text)
 	return p, params, err
 }
 
@@ -283,8 +299,13 @@ func (e *Executor) run(ctx context.Context, c *call, s sqlfront.Statement) (*que
 	defer cancel()
 	c.now, c.sent = began, dml.NewSent()
 	c.sent.Output = c.output()
+	s, err := e.resolve(ctx, c, s)
+	if err != nil {
+		e.noteRefused(ctx, c, s, err)
+		return nil, err
+	}
 	record := e.record(c, s)
-	result, err := e.execute(record.inContext(ctx), c, s)
+	result, err := e.executeInPath(record.inContext(ctx), c, s)
 	err = timeoutError(ctx, err)
 	took := e.Now().Sub(began)
 	if e.Observe != nil {

@@ -1,7 +1,6 @@
 package statement
 
 import (
-	"cmp"
 	"context"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/topics"
@@ -33,7 +33,12 @@ type Prepared struct {
 
 // Prepare describes a statement. Parameters that are missing count as NULL, those that it does not have for nothing.
 func (e *Executor) Prepare(ctx context.Context, t *queryv1.StatementTicket) (*Prepared, error) {
-	p, err := e.texts.parse(t.GetSql())
+	e.awaitDatabase(ctx, t.GetNamespace())
+	path, err := searchpath.Of(e.Catalog.State(), t.GetNamespace())
+	if err != nil {
+		return nil, err
+	}
+	p, err := e.parseIn(path, t.GetSql())
 	if err != nil {
 		return nil, err
 	}
@@ -52,11 +57,11 @@ func (e *Executor) Prepare(ctx context.Context, t *queryv1.StatementTicket) (*Pr
 	case *sqlfront.Copy:
 		out.Schema = arrow.NewSchema(nil, nil)
 		err = e.Catalog.CatchUp(ctx, func() error {
-			out.Copy, err = e.planCopy(t, s)
+			out.Copy, err = e.planCopy(t, path.Current, s)
 			return err
 		})
-		e.auditRefusal(&call{caller: catalog.IdentityFromProto(t.GetIdentity()), namespace: t.GetNamespace()}, s, err)
-		return out, err
+		e.auditRefusal(&call{caller: catalog.IdentityFromProto(t.GetIdentity()), namespace: path.Current}, s, err)
+		return out, path.Explain(err)
 	}
 	t = proto.CloneOf(t)
 	t.Params = t.Params[:min(len(t.GetParams()), len(out.Params))]
@@ -69,7 +74,7 @@ func (e *Executor) Prepare(ctx context.Context, t *queryv1.StatementTicket) (*Pr
 	ctx, cancel := e.withTimeout(ctx)
 	defer cancel()
 	err = e.Catalog.CatchUp(ctx, func() error { return e.describeWrite(ctx, t, out) })
-	return out, timeoutError(ctx, err)
+	return out, timeoutError(ctx, path.Explain(err))
 }
 
 // describeWrite finds the types of parameters, and the rows of RETURNING.
@@ -86,7 +91,7 @@ func (e *Executor) describeWrite(ctx context.Context, t *queryv1.StatementTicket
 	for i, column := range f.placed {
 		if column != nil {
 			if out.Params[i] = column.Type; column.WithTimeZone {
-				out.Params[i].Kind = catalog.DateTime
+				out.Params[i] = column.Type.WithElement(catalog.DateTime)
 			}
 		}
 	}
@@ -143,12 +148,12 @@ func declaredTypes(root *ast.Node, types []catalog.Type) {
 }
 
 // planCopy finds what the rows of a COPY are. Whether the caller may read them is checked when the query runs.
-func (e *Executor) planCopy(t *queryv1.StatementTicket, s *sqlfront.Copy) (*queryv1.CopyPlan, error) {
+func (e *Executor) planCopy(t *queryv1.StatementTicket, namespace string, s *sqlfront.Copy) (*queryv1.CopyPlan, error) {
 	out := &queryv1.CopyPlan{From: s.From, Query: s.Query, Options: s.Options}
 	if s.Query != "" {
 		return out, nil
 	}
-	c := call{id: catalog.IdentityFromProto(t.GetIdentity()), namespace: catalog.FoldName(cmp.Or(t.GetNamespace(), catalog.DefaultNamespace))}
+	c := call{id: catalog.IdentityFromProto(t.GetIdentity()), namespace: namespace}
 	out.Namespace, out.Table = qualify(c, s.Table), s.Table.Name
 	if s.From {
 		if err := e.checkWrite(c, s.Table); err != nil {
@@ -180,7 +185,7 @@ func (e *Executor) planCopy(t *queryv1.StatementTicket, s *sqlfront.Copy) (*quer
 		names[i] = sqlfront.QuoteName(column.Name)
 	}
 	if !s.From {
-		out.Query = "SELECT " + strings.Join(names, ", ") + " FROM " + sqlfront.QuoteName(out.GetNamespace()) + "." + sqlfront.QuoteName(out.GetTable())
+		out.Query = "SELECT " + strings.Join(names, ", ") + " FROM " + ast.Catalog + "." + sqlfront.QuoteName(out.GetNamespace()) + "." + sqlfront.QuoteName(out.GetTable())
 	}
 	return out, nil
 }

@@ -14,6 +14,7 @@ import (
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
@@ -69,6 +70,10 @@ func (e *Executor) again(ctx context.Context, req *queryv1.ExecuteRequest, name 
 	if !ok {
 		return nil
 	}
+	path, err := searchpath.Of(e.Catalog.State(), req.GetNamespace())
+	if err != nil || !sqlfront.Resolved(h.query, path.Names()) {
+		return nil
+	}
 	id := catalog.IdentityFromProto(req.GetIdentity())
 	if as := req.GetAsUser(); as != "" {
 		var err error
@@ -84,7 +89,7 @@ func (e *Executor) again(ctx context.Context, req *queryv1.ExecuteRequest, name 
 	began := e.Now()
 	limited, cancel := e.withTimeout(ctx)
 	defer cancel()
-	env := plan.Env{Identity: id, Namespace: req.GetNamespace(), Params: params, NowUS: began.UnixMicro(),
+	env := plan.Env{Identity: id, Namespace: path.Current, Params: params, NowUS: began.UnixMicro(),
 		Consistency: req.GetConsistency(), MaxStalenessMS: req.GetMaxStalenessMs(), Declared: req.GetDeclaredColumns()}
 	rows, err := e.Runner.Again(limited, &env, h.read, formOf(req.GetForm()))
 	if err != nil || rows == nil || rows.GetRowCount() > e.Limits.RowsMax || len(rows.GetRows()) > e.Limits.ResultBytesMax {

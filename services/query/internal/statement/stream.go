@@ -15,6 +15,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/admission"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/attempt"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/exec"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/topics"
@@ -25,6 +26,7 @@ type Sender = exec.Sender
 
 // ticket parses and checks a ticket: one statement.
 func (e *Executor) ticket(ctx context.Context, t *queryv1.StatementTicket) (*call, sqlfront.Statement, error) {
+	e.awaitDatabase(ctx, t.GetNamespace())
 	c, err := e.begin(catalog.IdentityFromProto(t.GetIdentity()), t.GetNamespace(), t.GetSql(), t.GetParams())
 	if err != nil {
 		return nil, nil, err
@@ -129,6 +131,7 @@ func (e *Executor) send(ctx context.Context, t *queryv1.StatementTicket, to Send
 	if err != nil {
 		return err
 	}
+	ctx = c.inPath(ctx)
 	if r := e.record(c, s); r != nil {
 		defer func() { e.Audit.Add(r.With(err)) }()
 	}
@@ -169,6 +172,9 @@ func (e *Executor) Describe(ctx context.Context, t *queryv1.StatementTicket) (sc
 		schema, err = e.schema(ctx, t)
 		return err
 	})
+	if path, missing := searchpath.Of(e.Catalog.State(), t.GetNamespace()); missing == nil {
+		err = path.Explain(err)
+	}
 	return schema, timeoutError(ctx, err)
 }
 

@@ -58,7 +58,12 @@ func checkTransactions(statements []sqlfront.Statement) error {
 }
 
 func notTransactional(s sqlfront.Statement) error {
-	return dberr.New(dberr.InvalidOperation, "%s cannot be part of a transaction, which takes SELECT, INSERT, UPDATE, DELETE, TRUNCATE, ACK, USE, and DDL for namespaces, tables, views, indexes, policies and topics", s.Command()).With(dberr.FieldApart, "yes")
+	switch s.(type) {
+	case *sqlfront.CreateDatabase, *sqlfront.DropDatabase:
+		return dberr.New(dberr.InvalidOperation, "%s cannot run inside a transaction block", s.Command()).
+			With(dberr.FieldState, "25001").With(dberr.FieldApart, "yes")
+	}
+	return dberr.New(dberr.InvalidOperation, "%s cannot be part of a transaction, which takes SELECT, INSERT, UPDATE, DELETE, TRUNCATE, ACK, USE, and DDL for namespaces, tables, types, views, indexes, policies and topics", s.Command()).With(dberr.FieldApart, "yes")
 }
 
 func transactional(s sqlfront.Statement) bool {
@@ -401,7 +406,8 @@ type interactive struct {
 
 // run runs the statements of one text.
 func (t *interactive) run(ctx context.Context, req *queryv1.ExecuteRequest) (*queryv1.ExecuteResponse, error) {
-	c, err := t.e.begin(catalog.IdentityFromProto(req.GetIdentity()), req.GetNamespace(), req.GetSql(), req.GetParams())
+	t.e.awaitDatabase(ctx, req.GetNamespace())
+	c, err := t.open.on(t.e).begin(catalog.IdentityFromProto(req.GetIdentity()), req.GetNamespace(), req.GetSql(), req.GetParams())
 	if err != nil {
 		return nil, err
 	}

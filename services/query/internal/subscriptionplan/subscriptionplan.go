@@ -27,6 +27,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/rowpolicy"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/searchpath"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/systemtable"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/viewquery"
@@ -43,7 +44,12 @@ type Planner struct {
 
 // Plan parses and binds the text of a subscription: a SELECT, or SUBSCRIBE TO.
 func (p *Planner) Plan(ctx context.Context, id catalog.Identity, namespace, text string) (*queryv1.PlanSubscriptionResponse, error) {
-	statements, err := sqlfront.Parse(text, p.Limits)
+	path, err := searchpath.Of(p.Catalog.State(), namespace)
+	if err != nil {
+		return nil, err
+	}
+	namespace = path.Current
+	statements, err := sqlfront.ParseIn(text, p.Limits, path.Names())
 	if err != nil {
 		return nil, err
 	}

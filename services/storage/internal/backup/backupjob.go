@@ -277,7 +277,10 @@ func (b *backingUp) definitions(ctx context.Context) error {
 	if err := b.node.CatalogBarrier(ctx); err != nil {
 		return err
 	}
-	namespaces, tables := b.node.Catalog.Entries(b.params.Namespace)
+	all, tables := b.node.Catalog.Entries("")
+	covered := func(namespace string) bool { return covers(all, b.params.Namespace, namespace) }
+	namespaces := slices.DeleteFunc(slices.Clone(all), func(n *catalogv1.Namespace) bool { return !covered(n.GetName()) })
+	tables = slices.DeleteFunc(tables, func(t *catalogv1.Table) bool { return !covered(t.GetNamespace()) })
 	if b.params.Namespace != "" && len(namespaces) == 0 {
 		return dberr.New(dberr.NamespaceNotFound, "Namespace '%s' does not exist", b.params.Namespace)
 	}
@@ -286,7 +289,9 @@ func (b *backingUp) definitions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		b.d.Namespaces = append(b.d.Namespaces, raw)
+		if b.d.Namespaces = append(b.d.Namespaces, raw); n.GetDatabase() != "" {
+			b.d.Format = max(b.d.Format, archive.FormatTypes)
+		}
 	}
 	for _, t := range tables {
 		versions, err := b.versionsOf(t)
@@ -304,7 +309,7 @@ func (b *backingUp) definitions(ctx context.Context) error {
 		b.d.Tables, b.tables = append(b.d.Tables, raws), append(b.tables, t)
 	}
 	for _, t := range b.node.Catalog.AllTopics() {
-		if b.params.Namespace != "" && b.params.Namespace != t.GetNamespace() {
+		if !covered(t.GetNamespace()) {
 			continue
 		}
 		raw, err := archive.Encode(t)
@@ -315,7 +320,7 @@ func (b *backingUp) definitions(ctx context.Context) error {
 	}
 	var views []*catalogv1.View
 	for _, v := range b.node.Catalog.Views() {
-		if b.params.Namespace != "" && b.params.Namespace != v.GetNamespace() {
+		if !covered(v.GetNamespace()) {
 			continue
 		}
 		raw, err := archive.Encode(v)
@@ -324,7 +329,7 @@ func (b *backingUp) definitions(ctx context.Context) error {
 		}
 		b.d.Views, views = append(b.d.Views, raw), append(views, v)
 	}
-	return b.addTypes(views)
+	return b.addTypes(views, covered)
 }
 
 // versionsOf are all versions of a table, oldest first.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sync/errgroup"
@@ -55,7 +56,10 @@ func (r *restoringBackup) open(ctx context.Context) (err error) {
 	if r.d, err = archive.ReadDescription(ctx, r.target); err != nil {
 		return dberr.New(dberr.CodeOf(err), "%s: %w", r.params.Path, err)
 	}
-	if ns := r.params.Namespace; ns != "" && r.d.Namespace != "" && ns != r.d.Namespace {
+	if r.saved, err = r.d.DecodeNamespaces(); err != nil {
+		return err
+	}
+	if ns := r.params.Namespace; ns != "" && !covers(r.saved, r.d.Namespace, ns) {
 		return dberr.New(dberr.NamespaceNotFound, "%s is a backup of namespace '%s', not of '%s'", r.params.Path, r.d.Namespace, ns)
 	}
 	_, err = r.d.OwnKey(ctx, r.keys.open(r.node.Keys))
@@ -79,8 +83,8 @@ type restoringBackup struct {
 	// topics are those to restore, by their ids in the backup; topicIDs are those here, in order.
 	topics   map[uint32]*restoredTopic
 	topicIDs []uint32
-	// namespaces are those that the tables need.
-	namespaces []*catalogv1.Namespace
+	// saved are the namespaces of the backup, and namespaces those that the tables need, with their names here.
+	saved, namespaces []*catalogv1.Namespace
 	// erased counts partitions of users whose keys were destroyed.
 	erased  uint64
 	skipped int
@@ -114,11 +118,11 @@ func (r *restoringBackup) abandon(ctx context.Context) error {
 
 // named is what a namespace of the backup is called here; false: it is not asked for.
 func (r *restoringBackup) named(namespace string) (string, bool) {
-	if r.params.Namespace != "" && namespace != r.params.Namespace {
+	if !covers(r.saved, r.params.Namespace, namespace) {
 		return "", false
 	}
 	if r.params.As != "" {
-		return r.params.As, true
+		return r.params.As + strings.TrimPrefix(namespace, r.params.Namespace), true
 	}
 	return namespace, true
 }
@@ -131,8 +135,8 @@ func (r *restoringBackup) neededNamespaces() (needed []*catalogv1.Namespace, err
 	}
 	for _, n := range all {
 		if name, ok := r.named(n.GetName()); ok {
-			if name != n.GetName() {
-				n.Name, n.WrittenName = name, ""
+			if err := renameNamespace(n, name); err != nil {
+				return nil, err
 			}
 			needed = append(needed, n)
 		}
@@ -174,6 +178,9 @@ func (r *restoringBackup) defineTable(ctx context.Context, versions []*catalogv1
 	for _, v := range versions {
 		if v.Id = 0; v.GetNamespace() != name {
 			tabledef.MoveToNamespace(v, name)
+			if v.WrittenNamespace = r.written(name); isDatabase(r.saved, r.params.Namespace) {
+				r.moveToDatabase(v)
+			}
 		}
 	}
 	if skipped := r.params.IfNotExists && r.tableNamed(name, newest.GetName()) != nil; !skipped {

@@ -46,7 +46,7 @@ func (r *restoringBackup) views() (views []*catalogv1.View, note string, err err
 		id := restoredView + uint32(len(views))
 		ids[v.GetId()], v.Id = id, id
 		if v.GetNamespace() != name {
-			v.Namespace, v.WrittenNamespace = name, ""
+			v.Namespace, v.WrittenNamespace = name, r.written(name)
 		}
 		views = append(views, v)
 	}

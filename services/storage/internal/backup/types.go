@@ -16,7 +16,7 @@ import (
 // chooses them, and decides which of them a restore creates and which it finds in the catalog.
 
 // addTypes describes the types that the tables and views of the backup need, and raises its format if they need that.
-func (b *backingUp) addTypes(views []*catalogv1.View) error {
+func (b *backingUp) addTypes(views []*catalogv1.View, covered func(namespace string) bool) error {
 	used := map[uint32]*catalogv1.EnumType{}
 	note := func(columns []*catalogv1.Column) {
 		for _, c := range columns {
@@ -38,7 +38,7 @@ func (b *backingUp) addTypes(views []*catalogv1.View) error {
 		named := slices.ContainsFunc(views, func(v *catalogv1.View) bool {
 			return slices.ContainsFunc(v.GetTypes(), func(t *catalogv1.ViewType) bool { return t.GetId() == p.GetId() })
 		})
-		if named || used[p.GetId()] != nil || b.params.Namespace == "" || b.params.Namespace == p.GetNamespace() {
+		if named || used[p.GetId()] != nil || covered(p.GetNamespace()) {
 			used[p.GetId()] = p
 		}
 	}
@@ -69,7 +69,7 @@ func (r *restoringBackup) readTypes() (restoredTypes, error) {
 		t := &restoredType{saved: p}
 		var name string
 		if name, t.wanted = r.named(p.GetNamespace()); t.wanted && name != p.GetNamespace() {
-			p.Namespace, p.WrittenNamespace = name, ""
+			p.Namespace, p.WrittenNamespace = name, r.written(name)
 		}
 		for _, other := range existing {
 			if other.GetNamespace() == p.GetNamespace() && other.GetName() == p.GetName() {

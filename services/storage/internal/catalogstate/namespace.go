@@ -66,7 +66,11 @@ var reservedNamespaces = map[string]bool{"system": true, "sys": true, "root": tr
 
 func (t *transaction) createNamespace(c *catalogv1.CreateNamespace) (*catalogv1.ApplyResponse, error) {
 	name := catalog.FoldName(c.GetName())
-	if t.model.namespaces[name] != nil {
+	database := t.model.databaseOfPublic(name)
+	if database.GetPublicDropped() {
+		return changed(), t.setPublicDropped(database, false)
+	}
+	if database != nil || t.model.namespaces[name] != nil {
 		if c.GetIfNotExists() {
 			return unchanged()
 		}
@@ -81,8 +85,12 @@ func (t *transaction) createNamespace(c *catalogv1.CreateNamespace) (*catalogv1.
 	if err := checkOptionsSize(name, c.GetOptions()); err != nil {
 		return nil, err
 	}
-	return changed(), t.addNamespace(&catalogv1.Namespace{Name: name, WrittenName: c.GetWrittenName(), CreatedAtUs: t.now, CreatedBy: c.GetCreatedBy(),
-		Options: c.GetOptions(), Database: c.GetDatabase()})
+	n := &catalogv1.Namespace{Name: name, WrittenName: c.GetWrittenName(), CreatedAtUs: t.now, CreatedBy: c.GetCreatedBy(),
+		Options: c.GetOptions(), Database: c.GetDatabase()}
+	if err := placeNamespace(t.model.namespaces, n); err != nil {
+		return nil, err
+	}
+	return changed(), t.addNamespace(n)
 }
 
 func (t *transaction) addNamespace(n *catalogv1.Namespace) error {
@@ -91,8 +99,15 @@ func (t *transaction) addNamespace(n *catalogv1.Namespace) error {
 	return putMessage(t.bucket(bucketNamespaces), []byte(n.GetName()), n)
 }
 
+// dropNamespace drops a namespace, a database with its schemas, or the contents of a database's schema public.
 func (t *transaction) dropNamespace(c *catalogv1.DropNamespace) (*catalogv1.ApplyResponse, error) {
 	name := catalog.FoldName(c.GetName())
+	if database := t.model.databaseOfPublic(name); database != nil && !database.GetPublicDropped() {
+		if err := t.dropContents([]string{database.GetName()}, c.GetCascade()); err != nil {
+			return nil, err
+		}
+		return changed(), t.setPublicDropped(database, true)
+	}
 	if t.model.namespaces[name] == nil {
 		if c.GetIfExists() {
 			return unchanged()
@@ -102,31 +117,49 @@ func (t *transaction) dropNamespace(c *catalogv1.DropNamespace) (*catalogv1.Appl
 	if name == catalog.DefaultNamespace {
 		return nil, refuse(dberr.InvalidOperation, "Namespace '%s' cannot be dropped", name)
 	}
-	if err := t.eachTypeOf(name, func(p *catalogv1.EnumType) error { return t.model.checkUnused(p, name) }); err != nil {
+	names := t.model.withSchemas(name)
+	if err := t.dropContents(names, c.GetCascade()); err != nil {
 		return nil, err
 	}
-	if err := t.dropViewsOf(name, c.GetCascade()); err != nil {
-		return nil, err
+	for _, name := range slices.Backward(names) { // a database after its schemas
+		delete(t.edit().namespaces, name)
+		t.emit(&catalogv1.WatchResponse{Event: &catalogv1.WatchResponse_NamespaceDropped{NamespaceDropped: name}})
+		if err := t.bucket(bucketNamespaces).Delete([]byte(name)); err != nil {
+			return nil, err
+		}
+	}
+	return changed(), nil
+}
+
+// dropContents empties namespaces whose objects may depend on each other.
+func (t *transaction) dropContents(names []string, cascade bool) error {
+	for _, name := range names {
+		if err := t.eachTypeOf(name, func(p *catalogv1.EnumType) error { return t.model.checkUnused(p, names...) }); err != nil {
+			return err
+		}
+	}
+	if err := t.dropViewsOf(names, cascade); err != nil {
+		return err
 	}
 	var tables []*entry
 	for _, e := range t.model.tables {
-		if e.table.Namespace == name {
+		if slices.Contains(names, e.table.Namespace) {
 			tables = append(tables, e)
 		}
 	}
 	slices.SortFunc(tables, func(a, b *entry) int { return int(a.table.ID) - int(b.table.ID) }) // the same on every replica
 	for _, e := range tables {
 		if err := t.removeTable(e); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if err := t.eachTypeOf(name, t.removeType); err != nil {
-		return nil, err
+	for _, name := range names {
+		if err := t.eachTypeOf(name, t.removeType); err != nil {
+			return err
+		}
+		if err := t.dropTopicsOf(name); err != nil {
+			return err
+		}
 	}
-	if err := t.dropTopicsOf(name); err != nil {
-		return nil, err
-	}
-	delete(t.edit().namespaces, name)
-	t.emit(&catalogv1.WatchResponse{Event: &catalogv1.WatchResponse_NamespaceDropped{NamespaceDropped: name}})
-	return changed(), t.bucket(bucketNamespaces).Delete([]byte(name))
+	return nil
 }

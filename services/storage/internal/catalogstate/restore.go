@@ -242,6 +242,9 @@ func (t *transaction) checkFinish(c *catalogv1.FinishRestore, tables []*catalogv
 		}
 		there[name] = true
 	}
+	if err := t.model.placeRestored(c.GetNamespaces()); err != nil {
+		return err
+	}
 	for _, p := range tables {
 		if e := t.model.byName[p.GetNamespace()+"."+p.GetName()]; e != nil {
 			return refuse(dberr.AlreadyExists, "Table %s was created meanwhile", e.table.QualifiedName())

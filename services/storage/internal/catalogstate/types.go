@@ -239,7 +239,7 @@ func (t *transaction) dropType(c *catalogv1.DropType) (*catalogv1.ApplyResponse,
 		case c.GetCascade():
 			err = t.dropUsers(p)
 		default:
-			err = t.model.checkUnused(p, "")
+			err = t.model.checkUnused(p)
 		}
 		if r, ok := err.(*refused); ok && (resp.GetChanged() || c.GetCascade()) { // some columns or types may have gone
 			return nil, &undone{t.index, r}
@@ -255,15 +255,15 @@ func (t *transaction) dropType(c *catalogv1.DropType) (*catalogv1.ApplyResponse,
 }
 
 // checkUnused refuses to drop a type that a table or a view uses, unless that is in the namespace which is dropped too.
-func (m *model) checkUnused(p *catalogv1.EnumType, dropped string) error {
+func (m *model) checkUnused(p *catalogv1.EnumType, dropped ...string) error {
 	const text = "cannot drop type %s because other objects depend on it: %s %s does; use DROP TYPE … CASCADE to drop its columns and views, too"
 	for _, e := range m.tablesOfType(p.GetId()) {
-		if e.table.Namespace != dropped {
+		if !slices.Contains(dropped, e.table.Namespace) {
 			return refuse(dberr.InvalidOperation, text, typeName(p), "table", e.table.QualifiedName())
 		}
 	}
 	for _, v := range m.viewsOfType(p.GetId()) {
-		if v.GetNamespace() != dropped {
+		if !slices.Contains(dropped, v.GetNamespace()) {
 			return refuse(dberr.InvalidOperation, text, typeName(p), "view", catalog.ViewName(v))
 		}
 	}
@@ -280,6 +280,10 @@ func (t *transaction) dropUsers(p *catalogv1.EnumType) error {
 		for _, c := range e.proto.GetColumns() {
 			if c.GetType().GetEnumType().GetId() != p.GetId() {
 				continue
+			}
+			if c.GetPrimaryKey() {
+				return refuse(dberr.InvalidOperation, "cannot drop type %s because column %s is part of the primary key of %s: drop the table first",
+					typeName(p), c.GetName(), e.table.QualifiedName())
 			}
 			drop.More = append(drop.More,
 				&catalogv1.AlterTable{Change: &catalogv1.AlterTable_SetNotNull{SetNotNull: &catalogv1.SetNotNull{Column: c.GetName()}}},

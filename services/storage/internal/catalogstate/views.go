@@ -356,21 +356,21 @@ func (t *transaction) checkViews(was, p *catalogv1.Table, cascade bool) (dropped
 }
 
 // dropViewsOf drops the views of a namespace. Those of others that read something in it are dropped, too, or keep it.
-func (t *transaction) dropViewsOf(namespace string, cascade bool) error {
+func (t *transaction) dropViewsOf(namespaces []string, cascade bool) error {
 	var own, others []*catalogv1.View
 	for _, v := range t.model.sortedViews() {
-		if v.GetNamespace() == namespace {
+		if slices.Contains(namespaces, v.GetNamespace()) {
 			own = append(own, v)
 			continue
 		}
 		if slices.ContainsFunc(v.GetSources(), func(s *catalogv1.ViewSource) bool {
 			e := t.model.tables[s.GetId()]
-			return e != nil && e.table.Namespace == namespace || t.model.views[s.GetId()].GetNamespace() == namespace
+			return e != nil && slices.Contains(namespaces, e.table.Namespace) || slices.Contains(namespaces, t.model.views[s.GetId()].GetNamespace())
 		}) {
 			others = append(others, v)
 		}
 	}
-	if err := t.dropReaders("namespace "+namespace, others, cascade); err != nil {
+	if err := t.dropReaders("namespace "+namespaces[0], others, cascade); err != nil {
 		return err
 	}
 	return t.dropReaders("", own, true)
