@@ -16,6 +16,9 @@ func IndexGroups(key []byte, scratch *Decoder) (partition, firstValue []byte) {
 	if at += 2; at >= len(key) {
 		return key, nil
 	}
+	if key[indexNumberAt]&byte(positionBit>>24) != 0 && len(key)-at <= positionBytes { // an index of _seq alone has no values
+		return key[:at], nil
+	}
 	var skipped datum.Datum
 	scratch.Reset()
 	rest, err := scratch.Next(key[at:], key[at] >= 0x80, &skipped) // descending columns have inverted bits

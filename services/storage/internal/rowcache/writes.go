@@ -69,8 +69,9 @@ func (w *Writes) Note(b *pebble.Batch) {
 			w.notes[maphash.Bytes(seed, key)%noteCount].Store(commit)
 		case keycodec.IsIndexKey(key):
 			partition, firstValue := keycodec.IndexGroups(key, &w.decoder)
-			w.groupNote(partition).Store(commit)
-			w.groupNote(firstValue).Store(commit)
+			if w.groupNote(partition).Store(commit); firstValue != nil {
+				w.groupNote(firstValue).Store(commit)
+			}
 		}
 	}
 }
