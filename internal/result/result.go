@@ -182,6 +182,13 @@ func (s *Stream) Flush() error {
 	return s.Send(batch)
 }
 
+// Discard drops the rows that have not been sent.
+func (s *Stream) Discard() {
+	if s.builder.Rows() > 0 {
+		s.builder.NewBatch().Release()
+	}
+}
+
 // Send sends a batch that was made elsewhere. The batch must not change afterwards.
 func (s *Stream) Send(batch arrow.RecordBatch) error { return s.writer.HandOver(batch) }
 

@@ -51,6 +51,12 @@ func TestPostgresAsAppsUseIt(t *testing.T) {
 		}
 	}
 
+	// A storage node writes this row. The integer is a BIGINT on the other protocols.
+	if r := c.ExecParams(t.Context(), "SELECT length(name) FROM rooms", nil, nil, nil, []int16{pgtype.BinaryFormatCode}).Read(); r.Err != nil ||
+		string(r.Rows[0][0]) != "\x00\x00\x00\x04" {
+		t.Errorf("a binary integer: %x, %v", r.Rows, r.Err)
+	}
+
 	const local = "2026-01-01T07:00:00.000-05:00"
 	if r := answerOf(t, c, "INSERT INTO rooms VALUES (1, 'lobby', $1, $2) RETURNING t, z", local, local); r.Err != nil ||
 		string(r.Rows[0][0]) != "2026-01-01 07:00:00" || string(r.Rows[0][1]) != "2026-01-01 12:00:00+00" {

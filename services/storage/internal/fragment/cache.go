@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 type compiled struct {
 	id     string
 	plan   *tree.Plan
-	layout *rowsink.Layout
+	layout *result.Layout
 	// unitBytes is the estimated size of the plan, and of each of its executions.
 	unitBytes int64
 

@@ -21,6 +21,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/sql/budget"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	_ "github.com/kalamdb/kalamdb-go/internal/sql/builtin/all" // plans name their functions
@@ -30,7 +31,6 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cold"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/scan"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/shard"
 )
@@ -199,7 +199,7 @@ func decode(req *storagev1.PlanRequest) (*compiled, error) {
 	return p, err
 }
 
-func layoutOf(plan *tree.Plan, names []string) (*rowsink.Layout, error) {
+func layoutOf(plan *tree.Plan, names []string) (*result.Layout, error) {
 	columns := make([]catalog.Column, len(plan.Output))
 	for i, e := range plan.Output {
 		name := ""
@@ -208,7 +208,7 @@ func layoutOf(plan *tree.Plan, names []string) (*rowsink.Layout, error) {
 		}
 		columns[i] = e.Type.ResultColumn(name)
 	}
-	return rowsink.NewLayout(columns, memory.DefaultAllocator)
+	return result.NewLayout(columns, memory.DefaultAllocator)
 }
 
 // bind gives an execution the request's parameters and partitions.

@@ -12,11 +12,11 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -61,7 +61,7 @@ func (s *Server) StreamPlan(ctx context.Context, req *storagev1.PlanRequest, to 
 type stream struct {
 	*execution
 	env  builtin.Env
-	out  *rowsink.Stream
+	out  *result.Stream
 	work *longwork.Work
 
 	started bool

@@ -12,12 +12,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/cursor"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -107,7 +107,7 @@ func (s *Server) Read(ctx context.Context, req *storagev1.ReadRequest) (*storage
 	if req.GetScan().GetAllUsers() || req.GetScan().GetCatchUp() != storagev1.CatchUp_CATCH_UP_UNSPECIFIED {
 		return nil, dberr.New(dberr.InvalidArgument, "a short read is of one partition, as it is")
 	}
-	if req.GetScan().GetLimit() > rowsink.ShortRowsMax {
+	if req.GetScan().GetLimit() > result.ShortRowsMax {
 		return &storagev1.ReadResponse{Large: true}, nil
 	}
 	p, err := s.plan(ctx, req.GetScan())
@@ -127,7 +127,7 @@ func (s *Server) Read(ctx context.Context, req *storagev1.ReadRequest) (*storage
 	return out.Response()
 }
 
-func (s *Server) readShort(ctx context.Context, p *plan, out *rowsink.Short) (err error) {
+func (s *Server) readShort(ctx context.Context, p *plan, out *result.Short) (err error) {
 	r, err := s.openReader(ctx, p, cursor.Options{ColdWithin: shortColdWithin})
 	defer r.close(&err)
 	if err == nil {

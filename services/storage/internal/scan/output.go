@@ -4,15 +4,15 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/kalamdb/kalamdb-go/internal/datum"
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 // output sends the rows of a scan as batches. Other scans may go on while its reader is busy.
 type output struct {
 	plan   *plan
-	stream *rowsink.Stream
+	stream *result.Stream
 	values []datum.Datum
 }
 

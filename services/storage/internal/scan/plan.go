@@ -15,12 +15,12 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/longwork"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
+	"github.com/kalamdb/kalamdb-go/internal/result"
 	"github.com/kalamdb/kalamdb-go/internal/rowbatch"
 	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
-	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowsink"
 )
 
 const (
@@ -63,7 +63,7 @@ type layout struct {
 	columns []catalog.Column
 	schema  *arrow.Schema
 	header  []byte
-	result  *rowsink.Layout
+	result  *result.Layout
 	// outputColumns are what is decoded behind the filter.
 	outputColumns *rowcodec.Projection
 	// places are where the table's columns stand in a row, by id, -1 for none; ids are small and dense.
@@ -187,7 +187,7 @@ func newLayout(t *catalog.Table, ids []uint32, alloc memory.Allocator) (*layout,
 		l.columns[i].Name = catalog.FoldName(c.Name) // live nodes of former versions know no other
 	}
 	var err error
-	if l.result, err = rowsink.NewLayout(l.columns, alloc); err != nil {
+	if l.result, err = result.NewLayout(l.columns, alloc); err != nil {
 		return nil, err
 	}
 	l.schema, l.header = l.result.Schema, rowbatch.SchemaHeader(l.result.Schema, alloc)
