@@ -82,3 +82,33 @@ func TestPostgresDeclaredInterval(t *testing.T) {
 		}
 	}
 }
+
+func TestPostgresParameterTypesOfWrites(t *testing.T) {
+	c := connectWithEvents(t)
+	for _, test := range []struct {
+		sql   string
+		oid   uint32
+		value any
+	}{
+		{"UPDATE events SET n = 0 WHERE id = ANY($1)", pgtype.Int8ArrayOID, []int64{2, 3}},
+		{"UPDATE events SET n = abs(n) + $1 WHERE id = 1 RETURNING n", pgtype.Int8OID, 5},
+		{"UPDATE events SET at = at - $1::interval WHERE id = 1", pgtype.IntervalOID, time.Hour},
+		{"INSERT INTO events (id) SELECT id + 10 FROM events WHERE abs(id) = $1", pgtype.Int8OID, 1},
+		{"INSERT INTO events (id) VALUES (1) ON CONFLICT (id) DO UPDATE SET n = greatest(events.n, $1)", pgtype.Int8OID, 50},
+		// As in released versions:
+		{"UPDATE events SET n = $1 WHERE id = 1", pgtype.Int4OID, 1},
+		{"DELETE FROM events WHERE id = 1 AND lower(name) = $1", 0, 7},
+	} {
+		described, err := c.PgConn().Prepare(t.Context(), "", test.sql, nil)
+		if err != nil {
+			t.Errorf("%s: %v", test.sql, err)
+			continue
+		}
+		if !slices.Equal(described.ParamOIDs, []uint32{test.oid}) {
+			t.Errorf("%s: the parameter has the type %v, want %d", test.sql, described.ParamOIDs, test.oid)
+		}
+		if tag, err := c.Exec(t.Context(), test.sql, test.value); err != nil || tag.RowsAffected() != 1 {
+			t.Errorf("%s with %v: %v, %v; want one row", test.sql, test.value, tag, err)
+		}
+	}
+}

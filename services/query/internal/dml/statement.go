@@ -2,11 +2,13 @@ package dml
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
 	"github.com/kalamdb/kalamdb-go/internal/sql/rowexec"
@@ -120,12 +122,19 @@ type Description struct {
 	ParamTypes []types.Type
 }
 
+// typeErrors are the SQLSTATEs of a call that fits several functions or none, and of types that do not match.
+var typeErrors = []string{"42725", "42883", "42804"}
+
 // Describe binds a statement. Its description is empty if it is no INSERT, UPDATE or DELETE.
 func (w *Writer) Describe(ctx context.Context, env *plan.Env, s sqlfront.Statement) (d Description, err error) {
-	if _, operation, _ := targetOf(s); operation == storagev1.Operation_OPERATION_UNSPECIFIED {
+	_, operation, returning := targetOf(s)
+	if operation == storagev1.Operation_OPERATION_UNSPECIFIED {
 		return d, nil
 	}
 	p, err := w.newPrepared(ctx, w.Catalog.State(), env, s)
+	if err != nil && returning == nil && len(env.Params) > 0 && slices.Contains(typeErrors, dberr.FieldOf(err, dberr.FieldState)) {
+		return d, nil // as in released versions, because the values of its parameters may decide the types
+	}
 	if err != nil {
 		return d, err
 	}

@@ -1,6 +1,6 @@
 package statement
 
-// The binder gives a type to every parameter of a SELECT. This file chooses which of them clients are told.
+// The binder gives a type to every parameter of a statement. This file chooses which of them clients are told.
 //
 // Drivers encode a value by the type that is described, and released versions described none for these parameters. So
 // a type is told only if drivers accept for it the values that applications have been sending:
@@ -21,21 +21,46 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/plan"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
-// inferParams fills in out.Inferred for the parameters that have no type in out.Params.
-func (e *Executor) inferParams(ctx context.Context, c *call, s *sqlfront.Select, out *Prepared) error {
+// describer binds a statement. It returns the schema of its rows, which may be nil, and the types of its parameters.
+type describer func(env plan.Env) (*arrow.Schema, []types.Type, error)
+
+// describeSelect adds the inferred types of a SELECT's parameters.
+func (e *Executor) describeSelect(ctx context.Context, c *call, s *sqlfront.Select, out *Prepared) error {
 	if !slices.Contains(out.Params, catalog.Type{}) {
 		return nil
 	}
-	env := c.env()
-	inferred, err := e.Runner.ParamTypes(ctx, env, s)
-	if err != nil {
-		return err
+	_, err := inferParams(c.env(), s, out, func(env plan.Env) (*arrow.Schema, []types.Type, error) {
+		inferred, err := e.Runner.ParamTypes(ctx, env, s)
+		if err != nil {
+			return nil, nil, err
+		}
+		schema, err := e.Runner.Describe(ctx, env, s)
+		return schema, inferred, err
+	})
+	return err
+}
+
+// describeChange adds the rows of RETURNING, and the inferred types of a write's parameters.
+func (e *Executor) describeChange(ctx context.Context, c *call, s sqlfront.Statement, out *Prepared) (err error) {
+	out.Returning, err = inferParams(c.env(), s, out, func(env plan.Env) (*arrow.Schema, []types.Type, error) {
+		described, err := e.Writer.Describe(ctx, &env, s)
+		return described.Returning, described.ParamTypes, err
+	})
+	return err
+}
+
+// inferParams fills in out.Inferred for the parameters that have no type in out.Params, and returns the statement's schema.
+func inferParams(env plan.Env, s sqlfront.Statement, out *Prepared, describe describer) (*arrow.Schema, error) {
+	schema, inferred, err := describe(env)
+	if err != nil || len(inferred) == 0 || !slices.Contains(out.Params, catalog.Type{}) {
+		return schema, err
 	}
 	out.Inferred, env.Params = make([]uint32, len(out.Params)), slices.Clone(env.Params)
-	cast := castParams(s.Tree.Stmt)
+	cast := castParams(sqlfront.TreeOf(s).Stmt)
 	var converted []int
 	for i, t := range inferred {
 		// pgx sends a []float32 for a parameter without a type, as in $1::vector, but not for text.
@@ -48,19 +73,19 @@ func (e *Executor) inferParams(ctx context.Context, c *call, s *sqlfront.Select,
 		}
 	}
 	if len(converted) == 0 {
-		return nil
+		return schema, nil
 	}
 	// A converted value has a type of its own. With it, coalesce(n, $1) would be a BIGINT and no longer an INT.
-	if schema, err := e.Runner.Describe(ctx, env, s); err != nil || !sameSchema(schema, out.Schema) {
+	if typed, _, err := describe(env); err != nil || !sameSchema(typed, schema) {
 		for _, i := range converted {
 			out.Inferred[i] = 0
 		}
 	}
-	return nil
+	return schema, nil
 }
 
 func sameSchema(a, b *arrow.Schema) bool {
-	return slices.EqualFunc(a.Fields(), b.Fields(), arrow.Field.Equal)
+	return a == b || a != nil && b != nil && slices.EqualFunc(a.Fields(), b.Fields(), arrow.Field.Equal)
 }
 
 // toldType returns the OID that describes a parameter, or 0. If the gateway converts values of that type, sample is

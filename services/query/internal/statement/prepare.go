@@ -101,7 +101,7 @@ func (e *Executor) describeWrite(ctx context.Context, t *queryv1.StatementTicket
 		}
 	}
 	if query, ok := s.(*sqlfront.Select); ok {
-		return e.inferParams(ctx, c, query, out)
+		return e.describeSelect(ctx, c, query, out)
 	}
 	if _, ok := s.(*sqlfront.Ack); ok { // which changes something, so that its rows are no stream, as those of RETURNING
 		rows, err := systemtable.OneShot(topics.AckColumns, nil)
@@ -116,10 +116,7 @@ func (e *Executor) describeWrite(ctx context.Context, t *queryv1.StatementTicket
 		out.Returning, err = e.returnedBehind(ctx, c, with)
 		return err
 	}
-	env := c.env()
-	described, err := e.Writer.Describe(ctx, &env, s)
-	out.Returning = described.Returning
-	return err
+	return e.describeChange(ctx, c, s, out)
 }
 
 // declaredTypes finds the parameters whose type the text says: $1::int, LIMIT $2.
