@@ -54,6 +54,33 @@ func functionsPage(p *page) {
 	p.table(rows["w"], "Function", "Result")
 	p.heading(2, "Operators")
 	p.table(operatorRows(), "Operator", "Result")
+	p.heading(2, "PostgreSQL dialect")
+	p.paragraph("In a database with the [PostgreSQL dialect](../sql/dialect.md), these signatures are added, replaced or absent.")
+	p.table(dialectRows(), "Function or operator", "Result")
+}
+
+func dialectRows() (rows [][]string) {
+	for _, name := range builtin.Names() {
+		for _, f := range builtin.NamedInPostgres(name) {
+			if f.Postgres {
+				rows = append(rows, []string{code(name + "(" + argumentTypes(f) + ")"), code(f.Result.String())})
+			}
+		}
+		for _, f := range builtin.Named(name) {
+			if f.ReleasedOnly {
+				rows = append(rows, []string{code(name + "(" + argumentTypes(f) + ")"), "absent"})
+			}
+		}
+	}
+	return rows
+}
+
+func argumentTypes(f *builtin.Function) string {
+	var args []string
+	for _, t := range f.Args {
+		args = append(args, t.String())
+	}
+	return strings.Join(args, ", ")
 }
 
 // operatorRows reads the declarations directly, because pg_catalog does not list operators.
@@ -64,11 +91,7 @@ func operatorRows() (rows [][]string) {
 		}
 		var forms []signature
 		for _, f := range builtin.Named(name) {
-			var args []string
-			for _, t := range f.Args {
-				args = append(args, t.String())
-			}
-			forms = append(forms, signature{args: strings.Join(args, ", "), result: f.Result.String()})
+			forms = append(forms, signature{args: argumentTypes(f), result: f.Result.String()})
 		}
 		for _, form := range joinNumbers(forms) {
 			operands := strings.Split(form.args, ", ")

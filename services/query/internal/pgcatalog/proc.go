@@ -22,10 +22,18 @@ const firstFunctionOID = 10_000
 
 var signatures = sync.OnceValue(bind.Signatures)
 
-// procRows are the same for every session.
-var procRows = sync.OnceValue(func() [][]datum.Datum {
+// releasedProcs and databaseProcs are the rows of pg_proc in each dialect.
+var (
+	releasedProcs = sync.OnceValue(func() [][]datum.Datum { return procRows(func(f bind.Signature) bool { return f.Released }) })
+	databaseProcs = sync.OnceValue(func() [][]datum.Datum { return procRows(func(f bind.Signature) bool { return f.InDatabases }) })
+)
+
+func procRows(listed func(bind.Signature) bool) [][]datum.Datum {
 	r := &rows{of: definitions()["pg_proc"]}
 	for i, f := range signatures() {
+		if !listed(f) {
+			continue
+		}
 		name, namespace := f.Name, pgCatalogOID
 		if short, ok := strings.CutPrefix(name, systemtable.InformationSchema+"."); ok {
 			name, namespace = short, infoSchemaOID
@@ -52,10 +60,12 @@ var procRows = sync.OnceValue(func() [][]datum.Datum {
 			"pronargs", len(f.Args), "pronargdefaults", len(f.Defaults), "proargtypes", "{"+strings.Join(args, ",")+"}", "proargnames", argNames)
 	}
 	return r.all
-})
+}
 
 func (s *Session) functions(r *rows) error {
-	r.all = procRows()
+	if r.all = releasedProcs(); s.path.Database != "" {
+		r.all = databaseProcs()
+	}
 	return nil
 }
 
@@ -141,6 +151,7 @@ func argumentDefault(t types.Type, d datum.Datum) string {
 }
 
 func init() {
+	declare("pg_get_function_sqlbody", text, 0, always(datum.Null), oid)
 	declare("pg_get_function_result", text, 0, describes(resultText), oid)
 	declare("pg_get_function_arguments", text, 0, describes(func(f bind.Signature) string { return argumentsText(f, true) }), oid)
 	declare("pg_get_function_identity_arguments", text, 0, describes(func(f bind.Signature) string { return argumentsText(f, false) }), oid)
