@@ -66,5 +66,6 @@ func (g *generator) typedAggregate(key string, depth int) string {
 func (g *generator) window(key string, depth int) string {
 	number := g.expr(pick(g, integer, numeric), depth)
 	call := pick(g, "row_number()", "rank()", "ntile(2)", "percent_rank()", "lag("+number+")", "sum("+number+")", "avg("+number+")", "count(*)")
-	return call + " OVER (" + pick(g, "", "PARTITION BY "+key+" % 2 ") + "ORDER BY " + key + ")"
+	return call + " OVER (" + pick(g, "", "PARTITION BY "+key+" % 2 ") + "ORDER BY " + key +
+		pick(g, "", " ROWS 1 PRECEDING", " ROWS BETWEEN 2 PRECEDING AND 1 FOLLOWING", " ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED FOLLOWING") + ")"
 }

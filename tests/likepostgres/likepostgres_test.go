@@ -74,7 +74,7 @@ func TestRandomStatements(t *testing.T) {
 
 // findings counts, and reports one difference of each sort as soon as it is found.
 type findings struct {
-	compared, rows, bothRefused, weRefused, theyRefused, ties, wrong int
+	compared, rows, bothRefused, weRefused, theyRefused, long, ties, wrong int
 
 	seen map[string]int
 	// report fails the test, note does not.
@@ -83,7 +83,8 @@ type findings struct {
 
 func (f *findings) String() string {
 	return fmt.Sprintf("%d statements: %d rows of answers equal, %d refused by both, %d only by us, %d only by PostgreSQL, "+
-		"%d show another of equal numerics, %d differ", f.compared, f.rows, f.bothRefused, f.weRefused, f.theyRefused, f.ties, f.wrong)
+		"%d need more than 38 digits, %d show another of equal numerics, %d differ",
+		f.compared, f.rows, f.bothRefused, f.weRefused, f.theyRefused, f.long, f.ties, f.wrong)
 }
 
 func (f *findings) add(sort, text string) {
@@ -145,7 +146,10 @@ func compareOne(t *testing.T, ours, theirs contender, sql string, ordered bool, 
 		found.theyRefused++
 		found.refused(b, "accepted "+sortOf(b.refused), text)
 		return false
-	case !a.equal(b, ordered) && choosesAmongEqual.MatchString(sql) && a.withoutZeros().equal(b.withoutZeros(), ordered):
+	case !a.equal(b, ordered) && a.replaced(longNumber).equal(b.replaced(longNumber), ordered):
+		found.long++
+	case !a.equal(b, ordered) && choosesAmongEqual.MatchString(sql) &&
+		a.replaced(longNumber).replaced(endingZeros).equal(b.replaced(longNumber).replaced(endingZeros), ordered):
 		found.ties++
 	case !a.equal(b, ordered):
 		found.wrong++
@@ -162,11 +166,15 @@ var choosesAmongEqual = regexp.MustCompile(`DISTINCT [^F]|UNION [^A]|EXCEPT|INTE
 
 var endingZeros = regexp.MustCompile(`\.0+\b|(\.\d*[1-9])0+\b`)
 
-func (a answer) withoutZeros() (out answer) {
+// longNumber matches a number that may have been rounded to 38 digits.
+var longNumber = regexp.MustCompile(`([\d.]{28})\d{10,}`)
+
+// replaced keeps only the first group of each match.
+func (a answer) replaced(pattern *regexp.Regexp) (out answer) {
 	for _, row := range a.rows {
 		row = slices.Clone(row)
 		for i := range row {
-			row[i] = endingZeros.ReplaceAllString(row[i], "$1")
+			row[i] = pattern.ReplaceAllString(row[i], "$1")
 		}
 		out.rows = append(out.rows, row)
 	}

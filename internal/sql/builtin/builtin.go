@@ -104,6 +104,11 @@ type Accumulator interface {
 	Result() (datum.Datum, error)
 }
 
+// Invertible is an Accumulator that can take back a row exactly, so that a moving window frame need not start again.
+type Invertible interface {
+	Remove(args []datum.Datum) error
+}
+
 // EngineCall returns the call in DuckDB's SQL for these arguments; "" if there is none.
 func (f *Function) EngineCall(args []Argument, result types.Type) string {
 	if f.EngineOf != nil {

@@ -22,7 +22,8 @@ type windowCall struct {
 	// column is where the call's inputs begin in a stored row: the filter, both frame offsets, then the arguments.
 	column int
 
-	// accumulator has the rows from begin to end, and result is its value. A frame that only grows adds to it.
+	// accumulator has the rows from begin to end, and result is its value. A frame that moves forward adds to it,
+	// and removes from it if it is Invertible.
 	accumulator builtin.Accumulator
 	begin, end  int
 	result      datum.Datum
@@ -109,32 +110,47 @@ func (c *windowCall) aggregate() (datum.Datum, error) {
 		return datum.Null, err
 	}
 	whole := spans[0]
+	inverse, invertible := c.accumulator.(builtin.Invertible)
+	overlaps := whole.begin == c.begin || invertible && whole.begin > c.begin && whole.begin < c.end
 	switch {
-	case c.accumulator == nil || c.fold.Frame.Exclude != "" || whole.begin != c.begin || whole.end < c.end:
+	case c.accumulator == nil || c.fold.Frame.Exclude != "" || !overlaps || whole.end < c.end:
 		c.call.Reset()
 		c.accumulator = c.fold.Func.Aggregate(c.call)
-	case whole.end == c.end:
+	case whole == span{c.begin, c.end}:
 		return c.result, nil
+	case whole.begin > c.begin:
+		if err := c.each(span{c.begin, whole.begin}, inverse.Remove); err != nil {
+			return datum.Null, err
+		}
+		fallthrough
 	default:
 		spans[0].begin = c.end
 	}
 	return c.extend(spans, whole)
 }
 
+// each visits the arguments of the rows that the aggregate receives.
+func (c *windowCall) each(s span, visit func(args []datum.Datum) error) error {
+	for row := s.begin; row < s.end; row++ {
+		if err := c.call.Step(); err != nil {
+			return err
+		}
+		args := c.args(row)
+		if !c.w.sortedRow(row)[c.column+filterInput].AsBool() || !c.fold.Func.CalledOnNull && slices.ContainsFunc(args, datum.Datum.IsNull) {
+			continue
+		}
+		if err := visit(args); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // extend adds rows to the accumulator, which then covers a span.
 func (c *windowCall) extend(spans [3]span, covered span) (_ datum.Datum, err error) {
 	for _, s := range spans {
-		for row := s.begin; row < s.end; row++ {
-			if err := c.call.Step(); err != nil {
-				return datum.Null, err
-			}
-			args := c.args(row)
-			if !c.w.sortedRow(row)[c.column+filterInput].AsBool() || !c.fold.Func.CalledOnNull && slices.ContainsFunc(args, datum.Datum.IsNull) {
-				continue
-			}
-			if err := c.accumulator.Add(args); err != nil {
-				return datum.Null, err
-			}
+		if err := c.each(s, c.accumulator.Add); err != nil {
+			return datum.Null, err
 		}
 	}
 	c.begin, c.end = covered.begin, covered.end

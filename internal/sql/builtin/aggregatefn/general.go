@@ -32,6 +32,8 @@ func newCounter(*builtin.Call) builtin.Accumulator { return new(counter) }
 
 func (n *counter) Add([]datum.Datum) error { *n++; return nil }
 
+func (n *counter) Remove([]datum.Datum) error { *n--; return nil }
+
 func (n *counter) Result() (datum.Datum, error) { return datum.Int(int64(*n)), nil }
 
 // kept is a copy of one value. It is charged for the largest value that it has held.

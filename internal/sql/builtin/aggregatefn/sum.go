@@ -43,13 +43,11 @@ func init() {
 				}
 				return types.NumericOf(types.PrecisionMax, args[0].Type.AsNumeric().Scale), nil
 			},
-			Aggregate: func(c *builtin.Call) builtin.Accumulator { return &decimalSum{ownScales: c.Result.HasOwnScales()} },
+			Aggregate: func(c *builtin.Call) builtin.Accumulator { return newDecimalSum(c, false) },
 		},
 		builtin.Function{
 			Name: "avg", Args: builtin.Args(types.Numeric), Result: types.DefaultNumeric,
-			Aggregate: func(c *builtin.Call) builtin.Accumulator {
-				return &decimalSum{average: true, ownScales: c.Result.HasOwnScales()}
-			},
+			Aggregate: func(c *builtin.Call) builtin.Accumulator { return newDecimalSum(c, true) },
 		},
 	)
 }
@@ -75,6 +73,14 @@ func (s *integerSum) Add(args []datum.Datum) error {
 	lo, carry := bits.Add64(s.lo, uint64(v), 0)
 	s.lo, s.hi = lo, s.hi+v>>63+int64(carry)
 	s.count++
+	return nil
+}
+
+func (s *integerSum) Remove(args []datum.Datum) error {
+	v := args[0].AsInt()
+	lo, borrow := bits.Sub64(s.lo, uint64(v), 0)
+	s.lo, s.hi = lo, s.hi-v>>63-int64(borrow)
+	s.count--
 	return nil
 }
 
@@ -121,6 +127,25 @@ type decimalSum struct {
 	sum                datum.Datum
 	count              int64
 	average, ownScales bool
+}
+
+func newDecimalSum(c *builtin.Call, average bool) builtin.Accumulator {
+	s := decimalSum{average: average, ownScales: c.Result.HasOwnScales()}
+	if c.Args[0].HasOwnScales() { // a sum would keep the scale of a value that was removed
+		return &s
+	}
+	return &fixedScaleSum{s}
+}
+
+type fixedScaleSum struct{ decimalSum }
+
+func (s *fixedScaleSum) Remove(args []datum.Datum) (err error) {
+	if s.count--; s.count == 0 {
+		s.sum = datum.Null
+	} else {
+		s.sum, err = datum.Sum(s.sum, datum.Negated(args[0]))
+	}
+	return err
 }
 
 func (s *decimalSum) Add(args []datum.Datum) (err error) {

@@ -314,6 +314,8 @@ func (b *binder) unify(exprs []*tree.Expr, construct string) (t types.Type, err 
 	}
 	if varchar && t.Is(types.Text) && !t.IsVarchar() {
 		t = types.Varchar
+	} else if !varchar && t.IsVarchar() {
+		t = b.dialect.computed(t)
 	}
 	for i, e := range exprs {
 		if e.Type.Equal(t) {
