@@ -31,7 +31,7 @@ func (r *running) askLeader(ctx context.Context, b *rowwrite.Batch, p *rowwrite.
 	write.Fence, write.Lease = requestid.Repeated(ctx), b.Lease
 	resp, err := r.writer.Storage.ChangeRows(ctx, &storagev1.ChangeRowsRequest{Plan: planned, Write: write, Using: r.using,
 		ReturnedBytesMax: uint64(max(r.sent.Output.BytesLeft, 0))})
-	if dberr.Is(err, dberr.Unsupported) {
+	if r.declined = dberr.Is(err, dberr.Unsupported); r.declined {
 		return nil, nil
 	}
 	if err != nil {

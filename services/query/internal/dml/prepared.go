@@ -120,6 +120,11 @@ func (p *prepared) authorize(env *plan.Env) error {
 	if err := access.Write(env.Identity, p.table); err != nil {
 		return err
 	}
+	if p.looks(env) {
+		if err := access.Read(env.Identity, p.table); err != nil {
+			return err
+		}
+	}
 	if p.values != nil {
 		if err := p.values.Authorize(env); err != nil {
 			return err

@@ -92,14 +92,15 @@ func (r *running) send(ctx context.Context, b *rowwrite.Batch, scope []uint32) (
 			return nil, err
 		}
 	}
+	fence := repeated || r.declined
 	var reqs []*storagev1.WriteRequest
 	var parts []*rowwrite.Part
 	for _, p := range b.Parts {
-		if r.sent.has(p.Number) || p.Empty() && !repeated && p.Lease == nil {
+		if r.sent.has(p.Number) || p.Empty() && !fence && p.Lease == nil {
 			continue
 		}
 		req := b.Request(p, requestid.From(ctx))
-		req.Fence = p.Empty() && repeated
+		req.Fence = p.Empty() && fence
 		reqs, parts = append(reqs, req), append(parts, p)
 	}
 	if err := r.writeAll(ctx, reqs, parts); err != nil {

@@ -36,6 +36,8 @@ type running struct {
 	config       rowwrite.Config
 	// using is the condition of config.Using.
 	using *exprv1.Expr
+	// declined says that a leader has answered Unsupported. The router may have sent the request to another one before.
+	declined bool
 }
 
 // Run executes an INSERT, UPDATE or DELETE once. plans may be nil.
