@@ -5,7 +5,7 @@ import (
 )
 
 // This file declares the kinds of column types, one line each. The codecs of rows, keys, Arrow and Parquet know only
-// the physical kinds, so a further scalar type needs no change in them: see docs/contributing/types.md.
+// the physical kinds, so a further scalar type needs no change in them: see docs/adding-a-type.md.
 
 // TypeKind is a column type without parameters. The values are stored, as catalog.v1.TypeKind, and never change.
 type TypeKind uint8

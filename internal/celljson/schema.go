@@ -18,8 +18,23 @@ func AppendSchema(dst []byte, columns []catalog.Column) []byte {
 		dst = AppendJSONText(append(dst, `{"name":`...), c.Name)
 		dst = append(append(dst, `,"data_type":`...), c.Type.WireJSON()...)
 		dst = strconv.AppendInt(append(dst, `,"index":`...), int64(i), 10)
-		dst = appendFlags(dst, c)
+		dst = appendLabels(appendFlags(dst, c), c.Type.Enum)
 		dst = append(dst, '}')
+	}
+	return append(dst, ']')
+}
+
+// appendLabels lists the values of an enum in their order, which clients need to sort rows.
+func appendLabels(dst []byte, e catalog.EnumType) []byte {
+	if e.IsZero() {
+		return dst
+	}
+	dst = append(dst, `,"labels":[`...)
+	for i, l := range e.Labels() {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = AppendJSONText(dst, l.GetLabel())
 	}
 	return append(dst, ']')
 }

@@ -1,6 +1,8 @@
 // Package datum is one SQL value outside of a columnar batch: a cell of a row, a literal, a bind
 // parameter. Rows (rowcodec), keys (storage's keycodec), expressions (predicate) and wire formats
 // (celljson) all speak Datum.
+//
+// It is one package because the conversions, comparisons and encodings of each kind use the private fields of Datum.
 package datum
 
 import (

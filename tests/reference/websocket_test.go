@@ -100,7 +100,7 @@ func TestWebSocketReferenceHasTheNamesOfTheCode(t *testing.T) {
 			used = append(used, appender.strings(spec)...)
 		}
 	})
-	insideDataType := []string{"Decimal", "precision", "scale", "Embedding"}
+	insideDataType := []string{"Decimal", "precision", "scale", "Embedding", "Array", "Enum"}
 	for _, name := range used {
 		if literals[name] = true; name != "" && !documented[name] && !slices.Contains(insideDataType, name) {
 			t.Errorf("the message type or field %q is missing from %s", name, messagesYAML)

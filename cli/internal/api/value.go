@@ -18,6 +18,13 @@ func (c Column) kind() string {
 
 // TypeName is the column's type as CREATE TABLE writes it.
 func (c Column) TypeName() string {
+	if element, ok := c.element(); ok {
+		return element.TypeName() + "[]"
+	}
+	var enum struct{ Enum string }
+	if json.Unmarshal(c.Type, &enum) == nil && enum.Enum != "" {
+		return enum.Enum
+	}
 	name := strings.ToUpper(c.kind())
 	var parameters map[string]json.RawMessage
 	if json.Unmarshal(c.Type, &parameters) != nil { // a name alone
@@ -36,7 +43,7 @@ func (c Column) TypeName() string {
 // Number reports whether values are numbers, which people read from the right.
 func (c Column) Number() bool {
 	switch c.kind() {
-	case "smallint", "int", "bigint", "float", "double", "decimal":
+	case "smallint", "int", "bigint", "float", "double", "decimal", "numeric":
 		return true
 	}
 	return false
@@ -55,6 +62,10 @@ func (c Column) Text(cell json.RawMessage) string {
 	}
 	var n int64
 	switch kind := c.kind(); kind {
+	case "array":
+		if element, cells, ok := c.elements(cell); ok {
+			return element.arrayText(cells)
+		}
 	case "timestamp", "datetime":
 		if json.Unmarshal(cell, &n) == nil {
 			text := time.UnixMicro(n).UTC().Format("2006-01-02 15:04:05.999999")
@@ -92,6 +103,9 @@ func (c Column) Text(cell json.RawMessage) string {
 func (c Column) JSON(cell json.RawMessage) json.RawMessage {
 	if len(cell) == 0 || string(cell) == "null" {
 		return json.RawMessage("null")
+	}
+	if element, cells, ok := c.elements(cell); ok {
+		return element.arrayJSON(cells)
 	}
 	text := c.Text(cell)
 	switch kind := c.kind(); {

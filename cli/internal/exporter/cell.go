@@ -94,7 +94,9 @@ func columnOf(f arrow.Field) column {
 		c.append = appendDate
 	case *arrow.Time64Type:
 		c.append = appendTime
-	case *arrow.FixedSizeListType, *arrow.ListType, *arrow.StructType, *arrow.MapType:
+	case *arrow.ListType:
+		c.form, c.append = bare, columnOf(elementOf(f, t)).appendList
+	case *arrow.FixedSizeListType, *arrow.StructType, *arrow.MapType:
 		c.form, c.append = bare, appendNested
 	}
 	return c

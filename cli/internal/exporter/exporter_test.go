@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/csv"
 	"encoding/json"
+	"errors"
 	"io"
 	"math"
 	"strings"
@@ -176,5 +177,40 @@ func TestQuotesForReaders(t *testing.T) {
 		if w.field([]byte(text)); string(w.line) != `"`+text+`"` {
 			t.Errorf("%s among %d columns is written as %s", text, columns, w.line)
 		}
+	}
+}
+
+// Elements are written like the values of a column of their type, and Parquet has real lists.
+func TestArrays(t *testing.T) {
+	schema := arrow.NewSchema([]arrow.Field{
+		{Name: "ids", Type: arrow.ListOf(&arrow.FixedSizeBinaryType{ByteWidth: 16}), Nullable: true, Metadata: arrow.NewMetadata([]string{typeKey}, []string{`{"Array":"Uuid"}`})},
+		{Name: "f", Type: arrow.ListOf(arrow.PrimitiveTypes.Float64), Nullable: true}}, nil)
+	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, schema, strings.NewReader(`[{"ids":["AAECAwQFBgcICQoLDA0ODw==",null],"f":[]},{"f":[null,0.5]}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rec.Release()
+	var stream, lines, file bytes.Buffer
+	w := ipc.NewWriter(&stream, ipc.WithSchema(schema))
+	if err := errors.Join(w.Write(rec), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	const want = `{"ids":["00010203-0405-0607-0809-0a0b0c0d0e0f",null],"f":[]}` + "\n" + `{"ids":null,"f":[null,0.5]}` + "\n"
+	if _, err := Copy(bytes.NewReader(stream.Bytes()), &lines, Options{Format: "jsonl"}); err != nil || lines.String() != want {
+		t.Errorf("jsonl: %s, %v", &lines, err)
+	}
+	if _, err := Copy(&stream, &file, Options{Format: "parquet"}); err != nil {
+		t.Fatal(err)
+	}
+	s, err := parquetrows.Open(bytes.NewReader(file.Bytes()), int64(file.Len()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cells []string
+	for r, err := s.Next(); err == nil; r, err = s.Next() {
+		cells = append(cells, string(r.Values[0].Text), string(r.Values[1].Text))
+	}
+	if got := strings.Join(cells, "|"); got != `["00010203-0405-0607-0809-0a0b0c0d0e0f",null]|[]||[null,0.5]` {
+		t.Errorf("parquet: %s", got)
 	}
 }

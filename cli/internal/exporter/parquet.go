@@ -29,7 +29,7 @@ type columnar struct {
 // parquetColumn is how a column is stored.
 type parquetColumn struct {
 	node parquet.Node
-	// value returns the value of a row that is not NULL.
+	// value returns the value of a row that is not NULL; for a list, that of an element. It is nil for an embedding.
 	value func(values arrow.Array, row int) parquet.Value
 }
 
@@ -90,6 +90,11 @@ func (w *columnar) column(f arrow.Field) parquetColumn {
 		}}
 	case *arrow.Date32Type:
 		return parquetColumn{parquet.Date(), func(v arrow.Array, i int) parquet.Value { return parquet.Int32Value(int32(v.(*array.Date32).Value(i))) }}
+	case *arrow.ListType:
+		if _, nested := t.Elem().(arrow.NestedType); !nested {
+			element := w.column(elementOf(f, t))
+			return parquetColumn{parquet.List(parquet.Optional(element.node)), element.value}
+		}
 	case *arrow.FixedSizeListType:
 		if t.Elem().ID() == arrow.FLOAT32 {
 			return parquetColumn{node: parquet.List(parquet.Leaf(parquet.FloatType))}
@@ -124,7 +129,8 @@ func (w *columnar) text(c column) parquetColumn {
 const (
 	nothing = iota
 	present
-	element // of a list
+	element      // of a list; in an array it is NULL
+	arrayElement // that is not NULL
 )
 
 func (w *columnar) write(batch arrow.RecordBatch) error {
@@ -137,12 +143,10 @@ func (w *columnar) write(batch arrow.RecordBatch) error {
 				w.row = append(w.row, parquet.NullValue().Level(0, nothing, i))
 			case c.value == nil:
 				w.list(values.(*array.FixedSizeList), row, i)
+			case !c.node.Leaf():
+				w.array(c, values.(*array.List), row, i)
 			default:
-				v := c.value(values, row).Level(0, present, i)
-				if v.Kind() == parquet.ByteArray {
-					w.bytes += len(v.ByteArray())
-				}
-				w.row = append(w.row, v)
+				w.add(c.value(values, row).Level(0, present, i))
 			}
 		}
 		if _, err := w.file.WriteRows([]parquet.Row{w.row}); err != nil {
@@ -157,6 +161,30 @@ func (w *columnar) write(batch arrow.RecordBatch) error {
 		}
 	}
 	return nil
+}
+
+func (w *columnar) add(v parquet.Value) {
+	if v.Kind() == parquet.ByteArray {
+		w.bytes += len(v.ByteArray())
+	}
+	w.row = append(w.row, v)
+}
+
+// array adds the elements of an array.
+func (w *columnar) array(c parquetColumn, lists *array.List, row, column int) {
+	begin, end := lists.ValueOffsets(row)
+	if begin == end {
+		w.add(parquet.NullValue().Level(0, present, column))
+	}
+	for i := int(begin); i < int(end); i++ {
+		if repeated := min(i-int(begin), 1); lists.ListValues().IsNull(i) {
+			w.add(parquet.NullValue().Level(repeated, element, column))
+		} else {
+			w.add(c.value(lists.ListValues(), i).Level(repeated, arrayElement, column))
+		}
+	}
+	const size = 8
+	w.bytes += int(end-begin) * size
 }
 
 // list adds the numbers of an embedding.

@@ -14,7 +14,7 @@ import (
 type kind int
 
 const (
-	// definitions are tables, indexes, policies and topics: several of them are made in one transaction.
+	// definitions are types, tables, indexes, policies and topics: several of them are made in one transaction.
 	definition kind = iota
 	// namespaces are made and chosen by the commands themselves.
 	namespace
@@ -46,7 +46,7 @@ func kindOf(s script.SQL) kind {
 	switch {
 	case s.Begins("create|alter|drop", "namespace|schema"), s.Begins("use"):
 		return namespace
-	case s.Begins("create|alter|drop", "table|index|policy|topic|view"), s.Begins("create", "or", "replace", "view"), s.Begins("create|drop", "user|shared|stream", "table"), s.Begins("create", "unique"),
+	case s.Begins("create|alter|drop", "table|index|policy|topic|view|type"), s.Begins("create", "or", "replace", "view"), s.Begins("create|drop", "user|shared|stream", "table"), s.Begins("create", "unique"),
 		s.Begins("grant|revoke", "consume"):
 		return definition
 	case words[0].Is("insert", "update", "delete", "truncate", "with", "select", "execute"):

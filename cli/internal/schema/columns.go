@@ -85,19 +85,30 @@ func (c *comparison) replaceColumn(from, to *Table, old, now Column) {
 	// The DEFAULT is set afterwards, so that NULL marks the rows that still need their value.
 	empty := Column{Name: now.Name, Type: now.Type}
 	c.addColumn(to, empty)
-	target := now.Type
+	target, brackets := cutArray(now.Type)
 	if family(target) == "text" {
 		target = "TEXT" // a cast to VARCHAR(n) would cut long values, where the assignment refuses them
 	}
-	c.trials = append(c.trials, Change{SQL: fmt.Sprintf("SELECT count(CAST(%s AS %s)) FROM %s", quote(old.Name), target, table),
-		Note: fmt.Sprintf("Stops the migration before it changes anything if a value of %s cannot be cast.", old.Name)})
-	c.addLast("UPDATE %s SET %s = CAST(%s AS %s) WHERE %[2]s IS NULL AND %[3]s IS NOT NULL", table, name, quote(aside.Name), target)
+	value := quote(aside.Name)
+	if isEnum(target) { // which may not exist yet, so there is no trial
+		value = fmt.Sprintf("CAST(%s AS TEXT%s)", value, brackets)
+	} else {
+		c.trials = append(c.trials, Change{SQL: fmt.Sprintf("SELECT count(CAST(%s AS %s)) FROM %s", quote(old.Name), target+brackets, table),
+			Note: fmt.Sprintf("Stops the migration before it changes anything if a value of %s cannot be cast.", old.Name)})
+	}
+	c.addLast("UPDATE %s SET %s = CAST(%s AS %s) WHERE %[2]s IS NULL AND %[5]s IS NOT NULL", table, name, value, target+brackets, quote(aside.Name))
 	c.alterColumn(table, empty, now)
 	c.dropColumn(to, aside).Loses = fmt.Sprintf("the original values of the column %s.%s, after they are cast to %s", to.Name, old.Name, now.Type)
 }
 
 // family groups the types that can be cast to each other. It is empty for types that are never converted automatically.
 func family(typ string) string {
+	switch element, brackets := cutArray(typ); {
+	case brackets != "":
+		return ""
+	case isEnum(element):
+		return "enum"
+	}
 	name, _, _ := strings.Cut(typ, "(")
 	return map[string]string{"TEXT": "text", "VARCHAR": "text", "CHAR": "text", "JSON": "json", "JSONB": "json",
 		"SMALLINT": "number", "INT": "number", "BIGINT": "number", "FLOAT": "number", "DOUBLE": "number", "DECIMAL": "number",
@@ -105,6 +116,9 @@ func family(typ string) string {
 }
 
 func castable(from, to string) bool {
+	if strings.HasSuffix(from, "[]") && strings.HasSuffix(to, "[]") {
+		from, to = strings.TrimSuffix(from, "[]"), strings.TrimSuffix(to, "[]")
+	}
 	a, b := family(from), family(to)
 	return a != "" && b != "" && (a == b || a == "text" || b == "text")
 }

@@ -46,9 +46,10 @@ func (c *comparison) addLast(format string, args ...any) *Change {
 	return &c.last[len(c.last)-1]
 }
 
-// Compare returns the statements that make the schema to of from: first goes what stands in the way, then come tables, columns, indexes, policies, topics and views.
+// Compare returns the statements that make the schema to of from: first goes what stands in the way, then come types, tables, columns, indexes, policies, topics and views.
 func Compare(from, to Schema) []Change {
 	from.Tables = slices.Clone(from.Tables)
+	enums := compareEnums(&from, to)
 	c := &comparison{from: from, to: to, remade: map[string]string{}, altered: map[string]bool{}, renamed: map[string][]rename{}}
 	for _, t := range to.Tables {
 		old := from.table(t.Name)
@@ -69,6 +70,8 @@ func Compare(from, to Schema) []Change {
 	c.dropTopics()
 	c.dropPolicies()
 	c.dropTables()
+	c.dropChecksOf(enums.renamed)
+	c.changes = append(c.changes, enums.changes...)
 	c.createTables()
 	for _, t := range to.Tables {
 		if old := c.stays(t.Name); old != nil {
@@ -80,7 +83,7 @@ func Compare(from, to Schema) []Change {
 	c.createPolicies()
 	c.createTopics()
 	dropped, made := c.views()
-	return slices.Concat(c.trials, dropped, c.changes, made, c.last, c.drops)
+	return slices.Concat(c.trials, dropped, c.changes, made, c.last, c.drops, enums.drops)
 }
 
 // stays returns the table as it is before, if it is there before and after and is not made anew.

@@ -35,7 +35,7 @@ func (l *level) word(word, before string) {
 	}
 }
 
-// Requalify puts the namespace to in the place of those that own knows, wherever SQL names a table, an index or a topic with it. An empty one leaves the names without a
+// Requalify puts the namespace to in the place of those that own knows, wherever SQL names a table, a type, an index or a topic with it. An empty one leaves the names without a
 // namespace. What is called the same, such as a column of a table that has the namespace's name, stays.
 func Requalify(sql script.SQL, own func(namespace string) bool, to string) script.SQL {
 	var places []int // of what is neither space nor comment
@@ -52,10 +52,14 @@ func Requalify(sql script.SQL, own func(namespace string) bool, to string) scrip
 	}
 	out := append(script.SQL(nil), sql...)
 	definition := at(0).Is("create", "alter", "drop", "grant", "revoke")
+	createsTable := sql.Begins("create", "table") || sql.Begins("create", "user|shared|stream", "table")
 	levels := []level{{definition: definition, tables: definition}}
 	for n := range places {
 		t, l := at(n), &levels[len(levels)-1]
 		switch {
+		case t.Is("(") && len(levels) == 1 && createsTable: // a qualified name among the columns is a type
+			levels = append(levels, level{tables: true, definition: true})
+			continue
 		case t.Is("("):
 			levels = append(levels, level{tables: l.tables && !l.definition && at(n-1).Is("from", "join", ",", "(")})
 			continue
@@ -64,7 +68,7 @@ func Requalify(sql script.SQL, own func(namespace string) bool, to string) scrip
 			continue
 		}
 		qualifies := t.Name() != "" && at(n+1).Is(".") && at(n+2).Name() != "" && !at(n-1).Is(".")
-		if qualifies && own(t.Name()) && (l.tables || at(n+3).Is(".")) {
+		if qualifies && own(t.Name()) && (l.tables || at(n+3).Is(".") || at(n-1).Is("::", ":", "as")) {
 			if to != "" {
 				out[places[n]].Text = script.QuoteName(to)
 			} else {

@@ -17,6 +17,7 @@ func TestRequalify(t *testing.T) {
 		"INSERT INTO chat.a SELECT chat.b, 'chat.c' FROM chat.b chat, chat.c JOIN chat.d ON chat.e = 1 -- chat.a":                 "INSERT INTO x.a SELECT chat.b, 'chat.c' FROM x.b chat, x.c JOIN x.d ON chat.e = 1 -- chat.a",
 		"UPDATE chat.a SET b = chat.c FROM chat.d WHERE EXISTS (SELECT FROM chat.e)":                                              "UPDATE x.a SET b = chat.c FROM x.d WHERE EXISTS (SELECT FROM x.e)",
 		"EXECUTE AS USER 'a' (INSERT INTO chat.a VALUES (1))":                                                                     "EXECUTE AS USER 'a' (INSERT INTO x.a VALUES (1))",
+		"CREATE TABLE a (m chat.mood[] CHECK (chat.b <> 'c'::chat.mood), n chat.mood DEFAULT CAST('c' AS chat.mood))":             "CREATE TABLE a (m x.mood[] CHECK (chat.b <> 'c'::x.mood), n x.mood DEFAULT CAST('c' AS x.mood))",
 		"DELETE FROM chat.a USING chat.b WHERE chat.c = 1":                                                                        "DELETE FROM x.a USING x.b WHERE chat.c = 1",
 	} {
 		if got := Requalify(script.Tokens(sql), Is("chat"), "x").All(); got != want {

@@ -32,7 +32,8 @@ var queries = []string{
 	WHERE k.contype = 'c' AND lower(n.nspname) = lower(%s) ORDER BY c.relname, k.conname`,
 	`SELECT v.viewname, v.definition FROM pg_views v JOIN pg_namespace n ON n.nspname = v.schemaname JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = v.viewname
 	WHERE lower(v.schemaname) = lower(%s) ORDER BY c.oid`,
-	`SELECT options FROM system.namespaces WHERE lower(namespace_id) = lower(%s)`}
+	`SELECT options FROM system.namespaces WHERE lower(namespace_id) = lower(%s)`,
+	enumsQuery}
 
 // Queries are the statements whose results Parse takes.
 func Queries(namespace string) []string {
@@ -62,6 +63,7 @@ func Parse(results []api.Result, namespace string) (s Schema, err error) {
 	}
 	s.Namespace = namespace
 	s.NoUserDDL = slices.ContainsFunc(Records(results[10]), forbidsUserDDL)
+	s.readEnums(Records(results[11]))
 	for _, r := range Records(results[0]) {
 		t := Table{Name: r["table_name"], Kind: r["table_type"]}
 		if err := json.Unmarshal([]byte(r["options"]), &t.Options); err != nil {
@@ -80,11 +82,11 @@ func Parse(results []api.Result, namespace string) (s Schema, err error) {
 	}
 	each(1, "relname", func(t *Table, r map[string]string) { t.RowSecurity = r["relrowsecurity"] == "true" })
 	each(2, "table_name", func(t *Table, r map[string]string) {
-		t.Columns = append(t.Columns, Column{Name: r["column_name"], Type: r["data_type"], Default: r["default_value"], NotNull: r["nullable"] == "false", Key: r["primary_key"] == "true"})
+		t.Columns = append(t.Columns, Column{Name: r["column_name"], Type: r["data_type"], Default: normal(r["default_value"], namespace), NotNull: r["nullable"] == "false", Key: r["primary_key"] == "true"})
 	})
 	each(3, "table_name", func(t *Table, r map[string]string) {
 		if c := t.column(r["column_name"]); c != nil {
-			c.Type = typeOf(c.Type, r["udt_name"], r["numeric_precision"])
+			c.Type = s.enumType(typeOf(c.Type, r["udt_name"], r["numeric_precision"]))
 		}
 	})
 	each(4, "table_name", func(t *Table, r map[string]string) {
@@ -108,7 +110,7 @@ func Parse(results []api.Result, namespace string) (s Schema, err error) {
 		t.Policies = append(t.Policies, p)
 	})
 	each(8, "relname", func(t *Table, r map[string]string) {
-		t.Checks = append(t.Checks, Check{Name: r["conname"], Condition: r["conbin"]})
+		t.Checks = append(t.Checks, Check{Name: r["conname"], Condition: normal(r["conbin"], namespace)})
 	})
 	for _, r := range Records(results[9]) {
 		s.Views = append(s.Views, View{Name: r["viewname"], Query: normal(strings.TrimSuffix(r["definition"], ";"), namespace)})
@@ -165,7 +167,13 @@ func Records(r api.Result) []map[string]string {
 
 // typeOf is a type as CREATE TABLE takes it. The server's own name does not tell JSONB from JSON, and PostgreSQL's has no EMBEDDING.
 func typeOf(name, postgres, precision string) string {
-	switch {
+	switch element, brackets := cutArray(name); {
+	case strings.Contains(name, "."): // an enum
+		return name
+	case name == "NUMERIC[]", name == "DECIMAL(38,18)[]": // the size of a plain DECIMAL: information_schema omits it for arrays
+		return "DECIMAL[]"
+	case brackets != "":
+		return typeOf(element, strings.TrimPrefix(postgres, "_"), "given") + brackets
 	case postgres == "jsonb":
 		return "JSONB"
 	case postgres == "numeric" && precision == "":

@@ -1,4 +1,4 @@
-// Package schema knows what a namespace has: tables, indexes, policies, views and topics. It reads them from a server, writes them as SQL, and finds the statements that make
+// Package schema knows what a namespace has: types, tables, indexes, policies, views and topics. It reads them from a server, writes them as SQL, and finds the statements that make
 // one schema of another.
 package schema
 
@@ -16,6 +16,8 @@ type Schema struct {
 	Topics    []Topic
 	// Views are in the order in which they were made: each may read those before it.
 	Views []View
+	// Enums are the namespace's own types. ForeignEnums are types of other namespaces, which the schema does not define.
+	Enums, ForeignEnums []Enum
 }
 
 // Table is a table with all that belongs to it.

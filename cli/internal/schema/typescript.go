@@ -22,45 +22,71 @@ var (
 	capital = regexp.MustCompile(`(^|[^\p{L}\p{N}]+)([\p{L}\p{N}]|$)`)
 )
 
-// TypeScript declares an interface for the rows of each table, and one that finds them by the name of their table. sdk/typescript/src/command.ts writes the same.
+// declarations collects the text of TypeScript.
+type declarations struct {
+	schema Schema
+	out    []string
+	taken  map[string]bool
+	// unions are the names of the enums that have been declared, by their names in SQL.
+	unions map[string]string
+}
+
+// TypeScript declares an interface for the rows of each table, a union for each enum that they use, and an interface that
+// finds the rows by the name of their table. sdk/typescript/src/command.ts writes the same.
 func TypeScript(namespace string, s Schema) string {
-	names := map[string]bool{"Tables": true}
-	out := []string{"// The rows of KalamDB's tables. Made by kalam schema gen or npx @kalamdb/client types.\n"}
+	s.Namespace = namespace
+	d := &declarations{schema: s, taken: map[string]bool{"Tables": true}, unions: map[string]string{},
+		out: []string{"// The rows of KalamDB's tables. Made by kalam schema gen or npx @kalamdb/client types.\n"}}
 	var tables strings.Builder
 	byName := slices.SortedFunc(slices.Values(s.Tables), func(a, b Table) int { return cmp.Compare(a.Name, b.Name) })
 	for _, t := range byName {
-		name := interfaceName(namespace + "_" + t.Name)
-		for names[name] { // a_b and "a b"
-			name += "_"
-		}
-		names[name] = true
+		name := d.name(namespace, t.Name)
 		var members strings.Builder
 		for _, c := range t.Columns {
-			fmt.Fprintf(&members, "  %s: %s\n", memberName(c.Name), c.typeScript())
+			typ := d.typeOf(c.Type)
+			if !c.NotNull && typ != unknown { // null is one of its values
+				typ += " | null"
+			}
+			fmt.Fprintf(&members, "  %s: %s\n", memberName(c.Name), typ)
 		}
-		out = append(out, fmt.Sprintf("export interface %s {\n%s}\n", name, &members))
+		d.out = append(d.out, fmt.Sprintf("export interface %s {\n%s}\n", name, &members))
 		fmt.Fprintf(&tables, "  %s: %s\n", quoted(namespace+"."+t.Name), name)
 	}
-	return strings.Join(append(out, fmt.Sprintf("export interface Tables {\n%s}\n", &tables)), "\n")
+	return strings.Join(append(d.out, fmt.Sprintf("export interface Tables {\n%s}\n", &tables)), "\n")
 }
 
-func (c Column) typeScript() string {
-	name, _, _ := strings.Cut(c.Type, "(")
-	switch t := typeScript[name]; t {
-	case unknown: // null is one of its values
-		return t
-	case "":
-		return nullable("string", c)
-	default:
-		return nullable(t, c)
+func (d *declarations) name(namespace, object string) string {
+	name := interfaceName(namespace + "_" + object)
+	for d.taken[name] { // a_b and "a b"
+		name += "_"
 	}
+	d.taken[name] = true
+	return name
 }
 
-func nullable(name string, c Column) string {
-	if c.NotNull {
-		return name
+func (d *declarations) typeOf(sql string) string {
+	element, brackets := cutArray(sql)
+	for _, e := range slices.Concat(d.schema.Enums, d.schema.ForeignEnums) {
+		if e.sql() == element {
+			return d.union(e) + brackets
+		}
 	}
-	return name + " | null"
+	name, _, _ := strings.Cut(element, "(")
+	return cmp.Or(typeScript[name], "string") + brackets
+}
+
+// union declares an enum when it is first used, and returns its name.
+func (d *declarations) union(e Enum) string {
+	if d.unions[e.sql()] == "" {
+		name := d.name(cmp.Or(e.Namespace, d.schema.Namespace), e.Name)
+		labels := make([]string, len(e.Labels))
+		for i, l := range e.Labels {
+			labels[i] = quoted(l)
+		}
+		d.unions[e.sql()] = name
+		d.out = append(d.out, fmt.Sprintf("export type %s = %s\n", name, cmp.Or(strings.Join(labels, " | "), "never")))
+	}
+	return d.unions[e.sql()]
 }
 
 func interfaceName(table string) string {

@@ -69,6 +69,7 @@ func statementCommands() []command {
 		{[]string{"dn", "l"}, "[PATTERN]", "namespaces", list(namespaces)},
 		{[]string{"du"}, "[PATTERN]", "accounts", list(accounts)},
 		{[]string{"db"}, "[PATTERN]", "storages", list(storages)},
+		{[]string{"dT"}, "[PATTERN]", "enum types", list(enums)},
 		{[]string{"df"}, "[PATTERN]", "functions", list(functions)},
 		{[]string{"refresh"}, "", "reload the names that Tab completes", (*Shell).refresh},
 
@@ -143,7 +144,7 @@ var synonyms = map[string]string{
 
 // notBuilt are commands of other shells, with what to do instead.
 var notBuilt = map[string]string{
-	"dv": "SELECT * FROM pg_views lists the views", "dm": "there are no materialized views", "sv": "SELECT * FROM pg_views shows the definitions", "ev": "use CREATE OR REPLACE VIEW", "ds": "there are no sequences: SNOWFLAKE_ID() makes ids", "dT": "docs/sql/types.md has the types",
+	"dv": "SELECT * FROM pg_views lists the views", "dm": "there are no materialized views", "sv": "SELECT * FROM pg_views shows the definitions", "ev": "use CREATE OR REPLACE VIEW", "ds": "there are no sequences: SNOWFLAKE_ID() makes ids",
 	"sf": "user-defined functions are not supported", "ef": "user-defined functions are not supported", "dx": "extensions are not supported", "ddp": `\dp shows the policies`,
 	"H": `\format markdown is for documents`, "T": `\format markdown is for documents`, "copyright": "KalamDB is under the Apache License 2.0",
 	"lo_import": "a column of the type BYTES takes a file's content", "lo_export": "a column of the type BYTES takes a file's content", "lo_list": "there are no large objects", "lo_unlink": "there are no large objects",

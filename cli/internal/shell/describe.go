@@ -35,7 +35,10 @@ var (
 	storages   = listing{"storage", "SHOW STORAGES", "storage_id:name type path table_count:tables", "description created_at", []string{"name"}}
 	sessions   = listing{"live query of the account", "SHOW LIVE QUERIES", "live_id:id user_id:user namespace_id:namespace table_name:table created_at changes query", "options status connection_id last_ping_at queue_messages lag_ms position", []string{"user"}}
 	jobs       = listing{"job of the type", "SHOW JOBS", "job_id:id job_type:type status message created_at", "parameters exception_trace retry_count node_id finished_at", []string{"type"}}
-	functions  = listing{"function", "SELECT DISTINCT proname AS name FROM pg_catalog.pg_proc ORDER BY 1", "name", "", []string{"name"}}
+	enums      = listing{"enum type", `SELECT n.nspname AS namespace, t.typname AS name, string_agg(e.enumlabel, ', ' ORDER BY e.enumsortorder) AS labels
+	FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace LEFT JOIN pg_enum e ON e.enumtypid = t.oid WHERE t.typtype = 'e' GROUP BY 1, 2 ORDER BY 1, 2`,
+		"namespace name labels", "", []string{"namespace", "name"}}
+	functions = listing{"function", "SELECT DISTINCT proname AS name FROM pg_catalog.pg_proc ORDER BY 1", "name", "", []string{"name"}}
 )
 
 // list makes a command of a listing. It takes a pattern.

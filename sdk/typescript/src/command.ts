@@ -2,7 +2,7 @@
 import { Kalam } from './client.js'
 import { KalamError } from './errors.js'
 import { quoted } from './source.js'
-import { typeName } from './values.js'
+import { elementOf, typeName, type Column } from './values.js'
 
 const usage = `npx @kalamdb/client types [namespace …] > src/tables.ts
 
@@ -33,18 +33,33 @@ const system = ['_seq', '_deleted', '_updated']
 const word = (name: string) => name.replace(/(?:^|[^\p{L}\p{N}]+)(\p{L}|\p{N}|$)/gu, (_, first: string) => first.toUpperCase())
 const member = (name: string) => (/^[A-Za-z_]\w*$/.test(name) ? name : JSON.stringify(name))
 
-/** Writes an interface for each table, and one that finds them by the name of their table. So does kalam schema gen: test/types.txt is what both write. */
+/** Writes an interface for each table, a union for each enum, and an interface that finds the rows by the name of their table. So does kalam schema gen: test/types.txt is what both write. */
 async function declare(db: Kalam, tables: readonly Table[]): Promise<string> {
   const names = new Set(['Tables'])
   const interfaces: string[] = []
   const members: string[] = []
-  for (const { table_schema, table_name } of tables) {
-    let name = word(`${table_schema}_${table_name}`).replace(/^(?=\p{N})/u, '_')
+  const unions = new Map<string, string>()
+  const free = (object: string): string => {
+    let name = word(object).replace(/^(?=\p{N})/u, '_')
     while (names.has(name)) name += '_' // app.a_b and app_a.b
     names.add(name)
+    return name
+  }
+  const typeOf = (column: Column): string => {
+    const element = elementOf(column)
+    if (element) return `${typeOf(element)}[]`
+    if (!column.labels) return types[typeName(column)] ?? 'string'
+    const { Enum } = column.data_type as { Enum: string }
+    const name = unions.get(Enum) ?? free(Enum)
+    if (!unions.has(Enum)) interfaces.push(`export type ${name} = ${column.labels.map(label => JSON.stringify(label)).join(' | ') || 'never'}\n`)
+    unions.set(Enum, name)
+    return name
+  }
+  for (const { table_schema, table_name } of tables) {
+    const name = free(`${table_schema}_${table_name}`)
     const { columns } = await db.query(`SELECT * FROM ${quoted(table_schema)}.${quoted(table_name)} LIMIT 0`)
     const lines = columns.filter(column => !system.includes(column.name)).map(column => {
-      const type = types[typeName(column)] ?? 'string'
+      const type = typeOf(column)
       return `  ${member(column.name)}: ${type}${column.flags?.includes('nn') || type === 'unknown' ? '' : ' | null'}\n`
     })
     interfaces.push(`export interface ${name} {\n${lines.join('')}}\n`)

@@ -1,5 +1,5 @@
 import { KalamError } from './errors.js'
-import { typeName, type Column } from './values.js'
+import { elementOf, typeName, type Column } from './values.js'
 
 /** One column of ORDER BY. */
 interface Term {
@@ -49,6 +49,28 @@ function compareCells(a: unknown, b: unknown, numeric: boolean): number {
   return Number(a) - Number(b)
 }
 
+/** Returns the order of a column's cells that are not null. Arrays are compared element by element, with null last. */
+function orderOf(column: Column): (a: unknown, b: unknown) => number {
+  const element = elementOf(column)
+  if (element) {
+    const compare = orderOf(element)
+    return (a, b) => {
+      const [x, y] = [a as Cells, b as Cells]
+      for (let i = 0; i < x.length && i < y.length; i++) {
+        const order = x[i] === null || y[i] === null ? Number(x[i] === null) - Number(y[i] === null) : compare(x[i], y[i])
+        if (order) return order
+      }
+      return x.length - y.length
+    }
+  }
+  if (column.labels) {
+    const ranks = new Map<unknown, number>(column.labels.map((label, i) => [label, i]))
+    return (a, b) => (ranks.get(a) ?? ranks.size) - (ranks.get(b) ?? ranks.size)
+  }
+  const type = typeName(column)
+  return (a, b) => compareCells(a, b, ['BigInt', 'Decimal', 'Numeric'].includes(type))
+}
+
 /** Returns the order of rows: that of the query, and then that of the key. */
 export function comparison(columns: readonly Column[], terms: readonly Term[], keys: readonly number[]): Compare {
   const list = terms.map(term => {
@@ -58,17 +80,14 @@ export function comparison(columns: readonly Column[], terms: readonly Term[], k
     return { at, ...term }
   })
   for (const at of keys) list.push({ at, name: '', descending: false, nullsFirst: false })
-  const by = list.map(term => {
-    const type = typeName(columns[term.at] as Column)
-    return { ...term, numeric: type === 'BigInt' || type === 'Decimal' }
-  })
+  const by = list.map(term => ({ ...term, compare: orderOf(columns[term.at] as Column) }))
   return (a, b) => {
-    for (const { at, descending, nullsFirst, numeric } of by) {
+    for (const { at, descending, nullsFirst, compare } of by) {
       const x = a[at]
       const y = b[at]
       if (x === y) continue
       if (x === null || y === null) return (x === null) === nullsFirst ? -1 : 1
-      const order = compareCells(x, y, numeric)
+      const order = compare(x, y)
       if (order) return descending ? -order : order
     }
     return 0

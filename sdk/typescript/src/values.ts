@@ -6,9 +6,11 @@ export type Param = string | number | bigint | boolean | null | Date | Uint8Arra
 /** A column of a result. */
 export interface Column {
   readonly name: string
-  /** BigInt, Text, Timestamp, …, or {Decimal: {precision, scale}}. */
+  /** BigInt, Text, Timestamp, …, {Decimal: {precision, scale}}, {Array: 'Text'} or {Enum: 'app.mood'}. */
   readonly data_type: string | Readonly<Record<string, unknown>>
   readonly flags?: readonly string[]
+  /** The values of an enum, or of the enum in an array, in their order. */
+  readonly labels?: readonly string[]
 }
 
 /** Functions that make your values of ours, by type: `{ BigInt, Timestamp: t => new Date(t) }`. */
@@ -16,6 +18,10 @@ export type Types = Readonly<Record<string, (value: never) => unknown>> | ((cell
 
 export const typeName = (column: Column): string =>
   typeof column.data_type === 'string' ? column.data_type : (Object.keys(column.data_type)[0] ?? '')
+
+/** Returns the column of an array's elements, and undefined for any other column. */
+export const elementOf = (column: Column): Column | undefined =>
+  typeof column.data_type === 'object' && 'Array' in column.data_type ? { ...column, data_type: column.data_type['Array'] as Column['data_type'] } : undefined
 
 const day = 86_400_000
 
@@ -42,7 +48,9 @@ const documents: Record<string, (text: string) => unknown> = { Json: JSON.parse,
 export function reader(column: Column, types: Types = {}): (cell: unknown) => unknown {
   if (typeof types === 'function') return types
   const name = typeName(column)
-  const ours = readers[name] as ((cell: unknown) => unknown) | undefined
+  const element = elementOf(column)
+  const each = element && reader(element, types)
+  const ours = (each ? (cells: unknown[]) => cells.map(each) : readers[name]) as ((cell: unknown) => unknown) | undefined
   const yours = (types[name] ?? documents[name]) as ((value: unknown) => unknown) | undefined
   return cell => {
     if (cell === null || cell === undefined) return null
@@ -57,6 +65,7 @@ const us = (value: unknown) => (value instanceof Date ? value.getTime() : Date.p
 const writers: Record<string, (value: never) => unknown> = {
   BigInt: String,
   Decimal: String,
+  Numeric: String,
   Int: Number,
   SmallInt: Number,
   Timestamp: us,
@@ -69,6 +78,8 @@ const writers: Record<string, (value: never) => unknown> = {
 
 /** Makes a cell of a value that was written, for as long as the server has not sent it. */
 export function cellOf(value: unknown, column: Column): unknown {
+  const element = elementOf(column)
+  if (element && Array.isArray(value)) return value.map(part => cellOf(part, element))
   const write = writers[typeName(column)] as ((value: unknown) => unknown) | undefined
   return value === undefined || value === null ? null : write ? write(value) : value
 }
@@ -110,7 +121,7 @@ export function encodeParams(params: readonly Param[]): string {
     return typeof sent === 'string' ? JSON.stringify(sent) : sent.raw
   }
   const list = params.map((value, i) =>
-    Array.isArray(value) && !value.some(part => typeof part === 'object' && part !== null && !(part instanceof Date))
+    Array.isArray(value) && !value.some(part => typeof part === 'object' && part !== null && !(part instanceof Date || part instanceof Uint8Array))
       ? `[${value.map(part => one(part, i + 1)).join()}]`
       : one(value, i + 1),
   )

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, before, test } from 'node:test'
-import { Kalam, type Change, type LiveQuery, type Snapshot } from '@kalamdb/client'
+import { Kalam, type Change, type LiveQuery, type Param, type Snapshot } from '@kalamdb/client'
 import WebSocket from 'ws'
 import { chatTests } from '../../ai/test/chat.js'
 import { answerTests } from './answers.js'
@@ -39,6 +39,23 @@ const table = async (name: string) => {
   await writer.execute(`CREATE USER TABLE app.${name} (id BIGINT PRIMARY KEY, room TEXT, body TEXT, n INT)`)
   return `app.${name}`
 }
+
+test('arrays and enums keep their values and their order', async () => {
+  await writer.execute(`CREATE TYPE app.mood AS ENUM ('sad', 'ok', 'glad');
+    CREATE USER TABLE app.moods (id INT PRIMARY KEY, m app.mood, n BIGINT[], days DATE[], raw BYTES[])`)
+  const insert = (...values: Param[]) => writer.query('INSERT INTO app.moods VALUES ($1, $2, $3, $4, $5)', values)
+  await insert(1, 'glad', [9007199254740993n, null], ['2026-01-02'], [Uint8Array.of(0, 255)])
+  await insert(2, 'sad', [10], [], null)
+  const db = client()
+  const live = db.live<{ id: number }>('SELECT id, m, n, days, raw FROM app.moods WHERE m = ANY($1) ORDER BY m, n', [['sad', 'ok', 'glad']])
+  await until(live, ({ rows }) => rows.length === 2)
+  await insert(3, 'ok', null, null, null)
+  await insert(4, 'sad', [9, 1], null, null)
+  const { rows } = await until(live, snapshot => snapshot.rows.length === 4)
+  db.close()
+  assert.deepEqual(rows.map(row => row.id), [4, 2, 3, 1])
+  assert.deepEqual(rows[3], { id: 1, m: 'glad', n: ['9007199254740993', null], days: ['2026-01-02'], raw: [Uint8Array.of(0, 255)] })
+})
 
 /** Waits until a live query shows what is wanted. */
 function until<Row>(live: LiveQuery<Row>, wanted: (snapshot: Snapshot<Row>) => boolean): Promise<Snapshot<Row>> {

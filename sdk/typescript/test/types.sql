@@ -5,3 +5,6 @@ CREATE USER TABLE shop."all-types" ("2nd" TEXT);
 CREATE STREAM TABLE shop.typing (room TEXT PRIMARY KEY) TTL 30;
 CREATE SHARED TABLE shop."Zoo" (id INT PRIMARY KEY);
 CREATE SHARED TABLE shop._kalam_migrations (id TEXT PRIMARY KEY);
+CREATE TYPE shop.state AS ENUM ('new', 'in "stock"', 'sold');
+CREATE TYPE shop.typing_ AS ENUM ();
+CREATE TABLE shop.lists (id INT PRIMARY KEY, state shop.state NOT NULL, was shop.state[], none shop.typing_, tags VARCHAR(9)[] NOT NULL, n INT[], docs JSONB[], raw BYTES[]);

@@ -1022,9 +1022,11 @@ components:
           type: [string, object]
           description: >-
             The type: `Boolean`, `SmallInt`, `Int`, `BigInt`, `Float`, `Double`, `Text`, `Bytes`, `Json`, `Timestamp`,
-            `DateTime`, `Date`, `Time`, `Uuid`, `File`, `{"Decimal":{"precision":10,"scale":2}}` or `{"Embedding":384}`.
+            `DateTime`, `Date`, `Time`, `Uuid`, `File`, `{"Decimal":{"precision":10,"scale":2}}`, `{"Embedding":384}`,
+            `{"Enum":"app.mood"}`, or an array of another type, such as `{"Array":"Text"}`.
         index: {type: integer, description: 'The column''s position in a row, from 0.'}
         flags: {type: array, items: {type: string, enum: [pk, nn, uq]}, description: '`pk` means primary key, `nn` NOT NULL, and `uq` unique.'}
+        labels: {type: array, items: {type: string}, description: 'The labels of an enum, or of the enum in an array, in their order.'}
     SqlError:
       type: object
       description: An error of the SQL, append and export routes.

@@ -152,13 +152,27 @@ func writeSchema(e *envelope, schema *arrow.Schema) {
 		e.open()
 		e.field("name", f.Name)
 		e.key("data_type")
-		writeType(e, rowbatch.TypeOf(f))
+		t := rowbatch.TypeOf(f)
+		writeType(e, t)
 		e.key("index")
 		e.integer(int64(i))
 		if flags, ok := f.Metadata.GetValue(rowbatch.FlagsKey); ok && flags != "" {
 			writeFlags(e, flags)
 		}
+		if !t.Enum.IsZero() {
+			writeLabels(e, t.Enum)
+		}
 		e.close()
+	}
+	e.closeList()
+}
+
+func writeLabels(e *envelope, t catalog.EnumType) {
+	e.key("labels")
+	e.openList(len(t.Labels()))
+	for _, l := range t.Labels() {
+		e.element()
+		e.text(l.GetLabel())
 	}
 	e.closeList()
 }

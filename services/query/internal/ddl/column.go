@@ -50,6 +50,8 @@ func (s scope) column(def *sqlfront.ColumnDefinition) (c catalog.Column, err err
 // Change is a change of ALTER TABLE whose types are resolved.
 type Change struct {
 	sqlfront.TableChange
+	// Add is the column that AddColumn defines.
+	Add *catalog.Column
 	// Retyped has the name and the type that Modify gives a column.
 	Retyped *catalog.Column
 }

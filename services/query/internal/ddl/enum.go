@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
@@ -197,13 +198,22 @@ func (d *DDL) checkUnnamed(t catalog.EnumType, change string, keepsColumns bool,
 			if err != nil {
 				return err
 			}
-			if ast.Has(tree.Stmt, names) {
+			if hasNode(tree.Stmt, names) {
 				return dberr.New(dberr.InvalidOperation, "cannot %s type %s because %s of table %s names it: drop that first",
 					change, t.QualifiedName(), user, table.QualifiedName()).With(dberr.FieldState, "2BP01")
 			}
 		}
 	}
 	return nil
+}
+
+func hasNode(root *pg.Node, matches func(*pg.Node) bool) (found bool) {
+	ast.Walk(root, func(m proto.Message) bool {
+		n, ok := m.(*pg.Node)
+		found = found || ok && matches(n)
+		return !found
+	})
+	return found
 }
 
 // DropType executes DROP TYPE in the given default namespace.

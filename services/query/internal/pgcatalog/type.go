@@ -92,8 +92,8 @@ func postgresType(c *catalog.Column) (oid uint32, modifier int64) {
 // defaultText is a column's DEFAULT as PostgreSQL writes it back; empty without one.
 func (s *Session) defaultText(c *catalog.Column) (string, error) {
 	text, err := systemtable.DefaultText(c)
-	if err != nil || text == "" {
-		return "", err
+	if err != nil || text == "" || c.Default.Expression != nil { // an expression is shown as it was written
+		return text, err
 	}
 	oid, _ := postgresType(c)
 	of := "::" + s.formatType(oid, noModifier)

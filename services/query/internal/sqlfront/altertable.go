@@ -25,10 +25,8 @@ type TableChange struct {
 	// Cascade, with Drop, drops the views that name the column, too.
 	Cascade   bool `json:",omitempty"`
 	AddColumn *ColumnDefinition
-	// Add is AddColumn with its type resolved. Package ddl sets it in its copy of the change.
-	Add    *catalog.Column `json:"-"`
-	Drop   string
-	Rename *RenameColumn
+	Drop      string
+	Rename    *RenameColumn
 	// To is the new name of the table as it was written.
 	To      string
 	Modify  *ModifyColumn

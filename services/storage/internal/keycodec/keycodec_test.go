@@ -32,7 +32,11 @@ func inOrder() map[string][]datum.Datum {
 		"time":      {datum.Time(0), datum.Time(86_399_999_999)},
 		"uuid":      {datum.UUID([16]byte{}), datum.UUID([16]byte{15: 1}), datum.UUID([16]byte{1})},
 		"embedding": {datum.Embedding(nil), datum.Embedding([]float32{0}), datum.Embedding([]float32{0, 0})},
-		"interval":  {datum.Interval(-1, 5, 5), datum.Interval(0, -1, 9), datum.Interval(0, 0, -1), datum.Interval(0, 0, 0), datum.Interval(1, 0, 0)},
+		"enum":      {datum.Enum("\x00\x80"), datum.Enum("\x01"), datum.Enum("\x01\x00\x01"), datum.Enum("\x02")},
+		"array": {datum.List(), datum.List(datum.Text("")), datum.List(datum.Text("a")),
+			datum.List(datum.Text("a"), datum.Text("z")), datum.List(datum.Text("a"), datum.Null),
+			datum.List(datum.Text("ab")), datum.List(datum.Null)},
+		"interval": {datum.Interval(-1, 5, 5), datum.Interval(0, -1, 9), datum.Interval(0, 0, -1), datum.Interval(0, 0, 0), datum.Interval(1, 0, 0)},
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	// for rows.
 	FormatPlain  = 1
 	FormatTopics = 2
-	// FormatTypes has arrays or enums.
+	// FormatTypes has arrays, enums, or a database of CREATE DATABASE.
 	FormatTypes = 3
 
 	// descriptionMax bounds the file in bytes: the definitions of all tables are in it.
