@@ -28,7 +28,7 @@ const keyListMax = 1000
 
 func (r *running) upsert(ctx context.Context, proposed *rowwrite.Batch) (*Result, error) {
 	// An earlier attempt may have computed rows for other partitions, and all of them have to be asked.
-	if len(proposed.Parts) == 1 && r.atLeader() && !(r.table.Partitioned() && requestid.Repeated(ctx)) {
+	if len(proposed.Parts) == 1 && r.atLeader() && (!r.table.Partitioned() || !requestid.Repeated(ctx)) {
 		if result, err := r.askLeader(ctx, proposed, proposed.Parts[0]); result != nil || err != nil {
 			return result, err
 		}
