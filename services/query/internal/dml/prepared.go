@@ -98,7 +98,9 @@ func kindOf(d datum.Datum) datum.Kind {
 	return d.Kind()
 }
 
-func isSmall(d datum.Datum) bool { return d.Kind() == datum.KindInt && d.AsInt() == int64(int32(d.AsInt())) }
+func isSmall(d datum.Datum) bool {
+	return d.Kind() == datum.KindInt && d.AsInt() == int64(int32(d.AsInt()))
+}
 
 func (p *prepared) fits(env *plan.Env) bool {
 	if p.circumstances != circumstancesOf(env, p.table) || len(p.kinds) != len(env.Params) {
