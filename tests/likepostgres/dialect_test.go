@@ -55,6 +55,14 @@ func (d *database) fresh(t *testing.T, seed uint64) {
 	}
 }
 
+func (d *database) run(t *testing.T, sql string) answer {
+	if *transactions {
+		d.postgres.run(t, "BEGIN")
+		defer d.postgres.run(t, "COMMIT")
+	}
+	return d.postgres.run(t, sql)
+}
+
 // exactCell is a value with its type, so that only equal texts are alike. Floats may differ in their last digits.
 func exactCell(oid uint32, value []byte) string {
 	if oid == pgtype.Float8OID {

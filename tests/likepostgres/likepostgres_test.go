@@ -30,11 +30,12 @@ import (
 )
 
 var (
-	statements = flag.Int("statements", 0, "compare so many random statements with a PostgreSQL that is installed here")
-	seed       = flag.Uint64("seed", 1, "the first seed")
-	engine     = flag.String("engine", "auto", "the value of query.engine: auto, rows or duckdb")
-	released   = flag.Bool("released", false, "compare the rows of the released dialect, instead of the rows and types of the PostgreSQL dialect")
-	show       = flag.Int("show", 40, "how many differences to show, one of each sort")
+	statements   = flag.Int("statements", 0, "compare so many random statements with a PostgreSQL that is installed here")
+	seed         = flag.Uint64("seed", 1, "the first seed")
+	engine       = flag.String("engine", "auto", "the value of query.engine: auto, rows or duckdb")
+	transactions = flag.Bool("transactions", false, "run each statement in a transaction, whose plans run on the query node")
+	released     = flag.Bool("released", false, "compare the rows of the released dialect, instead of the rows and types of the PostgreSQL dialect")
+	show         = flag.Int("show", 40, "how many differences to show, one of each sort")
 )
 
 // statementsOfSeed run on the same tables.

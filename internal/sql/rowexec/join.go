@@ -46,6 +46,7 @@ func (x *Execution) join(b base, n *tree.Node) (operator, error) {
 		j.nullOuter = x.slots(n.Inputs[0].Defined().List())
 		x.OnReset(func() { j.matched = nil })
 	}
+	j.inputs[0] = x.readingAhead(n, j.inputs[0], j.inputs[1])
 	return j, nil
 }
 

@@ -28,6 +28,9 @@ type operator interface {
 type Execution struct {
 	eval.Compiler
 
+	plan *tree.Plan
+	// reads counts the expressions that read each slot. It is nil until a join needs it.
+	reads    map[tree.Slot]int
 	source   Source
 	root     operator
 	output   []eval.Func
@@ -46,7 +49,7 @@ type Execution struct {
 
 // New compiles a plan. It fails with Unsupported for a plan that needs a newer version.
 func New(p *tree.Plan, source Source) (*Execution, error) {
-	x := &Execution{source: source, shared: map[tree.Slot]*sharedRows{}, row: make([]datum.Datum, len(p.Output)),
+	x := &Execution{plan: p, source: source, shared: map[tree.Slot]*sharedRows{}, row: make([]datum.Datum, len(p.Output)),
 		converted: make([]*types.Type, len(p.Output))}
 	x.Frame, x.Params, x.Subquery = make([]datum.Datum, p.Slots), make([]datum.Datum, p.Params), x.subquery
 	x.rowsRead = make([]uint64, len(p.Tables))
