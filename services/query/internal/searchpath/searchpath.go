@@ -128,7 +128,8 @@ func (p Path) Resolve(r sqlfront.Reference) (string, error) {
 	case r.Kind == sqlfront.CurrentSchema:
 		return p.Current, nil
 	}
-	if found := p.Find(r.Kind, r.Name); found != p.Current {
+	// An enum is always qualified, because a stored condition is later bound in the namespace of its table.
+	if found := p.Find(r.Kind, r.Name); found != p.Current || r.Kind == sqlfront.EnumName && !catalog.IsTypeName(r.Name) && p.has(found, r.Kind, r.Name) {
 		return found, nil
 	}
 	return "", nil

@@ -158,9 +158,8 @@ type requalified struct {
 type treeResolver struct {
 	*resolution
 	tree *ast.Tree
-	// withNames are the names that WITH gives, and tables the references that mean a table in spite of such a name.
-	withNames map[string]bool
-	tables    map[*pg.RangeVar]bool
+	// withQueries are the references to a query of WITH, and written the tables that are written.
+	withQueries, written map[*pg.RangeVar]bool
 	// changed is by the offset of the name in the request.
 	changed map[int]requalified
 	err     error
@@ -171,36 +170,45 @@ func (r *reader) resolveTree(tree *ast.Tree) (map[int]requalified, error) {
 	if r.resolution == nil {
 		return nil, nil
 	}
-	t := treeResolver{resolution: r.resolution, tree: tree, withNames: map[string]bool{}, tables: map[*pg.RangeVar]bool{},
+	t := treeResolver{resolution: r.resolution, tree: tree, withQueries: map[*pg.RangeVar]bool{}, written: map[*pg.RangeVar]bool{},
 		changed: map[int]requalified{}}
 	ast.Walk(tree.Stmt, func(m proto.Message) bool { t.noteWith(m); return true })
 	ast.Walk(tree.Stmt, func(m proto.Message) bool { return t.err == nil && t.visit(m) })
 	return t.changed, t.err
 }
 
-// noteWith finds the names of WITH. They hide no table that is written, and none inside their own query.
+// noteWith finds the references to the queries of a statement's WITH. Without RECURSIVE, a query sees only earlier ones.
 func (t *treeResolver) noteWith(m proto.Message) {
-	switch n := m.(type) {
-	case interface{ GetRelation() *pg.RangeVar }:
-		t.tables[n.GetRelation()] = true
-	case *pg.WithClause:
-		for _, node := range n.GetCtes() {
-			cte := node.GetCommonTableExpr()
-			if !n.GetRecursive() && !t.withNames[cte.GetCtename()] {
-				for _, v := range ast.Tables(cte.GetCtequery()) {
-					t.tables[v] = t.tables[v] || v.GetRelname() == cte.GetCtename()
-				}
-			}
-			t.withNames[cte.GetCtename()] = true
-		}
+	if n, ok := m.(interface{ GetRelation() *pg.RangeVar }); ok {
+		t.written[n.GetRelation()] = true
 	}
+	owner, ok := m.(interface{ GetWithClause() *pg.WithClause })
+	if !ok || owner.GetWithClause() == nil {
+		return
+	}
+	with, visible := owner.GetWithClause(), map[string]bool{}
+	mark := func(within proto.Message) {
+		ast.Walk(within, func(m proto.Message) bool {
+			if v, ok := m.(*pg.RangeVar); ok && visible[v.GetRelname()] {
+				t.withQueries[v] = true
+			}
+			return m != proto.Message(with) || with.GetRecursive()
+		})
+	}
+	for _, node := range with.GetCtes() {
+		if !with.GetRecursive() {
+			mark(node)
+		}
+		visible[node.GetCommonTableExpr().GetCtename()] = true
+	}
+	mark(m)
 }
 
 // visit returns false when it has dealt with the children of a node.
 func (t *treeResolver) visit(m proto.Message) bool {
 	switch n := m.(type) {
 	case *pg.RangeVar:
-		if n.GetSchemaname() != "" || t.tables[n] || !t.withNames[n.GetRelname()] {
+		if n.GetSchemaname() != "" || t.written[n] || !t.withQueries[n] {
 			parts := slices.DeleteFunc([]string{n.GetCatalogname(), n.GetSchemaname(), n.GetRelname()}, func(s string) bool { return s == "" })
 			n.Catalogname, n.Schemaname = "", t.namespace(RelationName, parts, n.GetLocation())
 		}
