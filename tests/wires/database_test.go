@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
@@ -108,6 +109,8 @@ func TestSearchPath(t *testing.T) {
 		SELECT v FROM t -> public
 		SELECT v FROM t -> public
 		WITH t AS (SELECT v || '!' AS v FROM t) SELECT v FROM t -> public!
+		WITH a AS (SELECT v FROM t), t AS (SELECT 1) SELECT v FROM a -> public
+		SELECT (WITH t AS (SELECT 'inner' AS v) SELECT v FROM t), (SELECT v FROM t) -> inner public
 		DROP INDEX by_v
 		BEGIN
 		CREATE TABLE t (v text PRIMARY KEY)
@@ -202,4 +205,24 @@ func TestCreateAndDropDatabase(t *testing.T) {
 		SELECT nspname FROM pg_namespace WHERE nspname ~ '^(one|two)'`)
 	converse(t, c, `SELECT * FROM app.messages -> 3D000`)
 	converse(t, connectTo(t, at, "alice", "Three"), `SELECT current_database() -> Three`)
+}
+
+func TestNumericParametersKeepTheirDigits(t *testing.T) {
+	_, server := startDatabases(t)
+	const digits = "1234567890123456.78"
+	r := server.PgConn().ExecParams(t.Context(), "SELECT $1::numeric(30,2)", [][]byte{[]byte(digits)}, []uint32{pgtype.NumericOID}, nil, nil).Read()
+	if r.Err != nil || string(r.Rows[0][0]) != digits {
+		t.Errorf("%q, %v", r.Rows, r.Err)
+	}
+}
+
+func TestAStoredConditionKeepsTheEnumOfItsSearchPath(t *testing.T) {
+	at, _ := startDatabases(t)
+	converse(t, connectTo(t, at, "admin", "one"), `
+		CREATE SCHEMA other
+		CREATE TYPE level AS ENUM ('a', 'b')
+		CREATE TYPE other.level AS ENUM ('b', 'a')
+		CREATE TABLE other.t (s text PRIMARY KEY CHECK (s::level <= 'a'::level), l level DEFAULT 'a'::level)
+		INSERT INTO other.t (s) VALUES ('a') RETURNING l -> a
+		INSERT INTO other.t (s) VALUES ('b') -> 23514`)
 }

@@ -56,10 +56,10 @@ func (b *writeBinder) assigned(s *scope, n *pg.Node, c *catalog.Column) (e *tree
 	if e, err = b.shown(e); err != nil {
 		return nil, false, err
 	}
-	if e.Type.IsEnum() && to.Is(types.Text) { // without its modifier, which datum.Assign checks
+	if to.Is(types.Text) { // without its modifier, which datum.Assign checks
 		to = types.Text
 	}
-	if to.IsArray() && e.Type.IsArray() || e.Type.IsEnum() {
+	if to.IsArray() && e.Type.IsArray() || e.Type.IsEnum() || b.dialect.castsOnAssignment(e.Type, to) {
 		cast, err := b.coerce(e, to, builtin.Assignment)
 		if cast == nil && err == nil {
 			err = b.errorAt(dberr.InvalidSQL, "42804", ast.Location(n), "column \"%s\" is of type %s but expression is of type %s: cast it", c.Name, to, e.Type)

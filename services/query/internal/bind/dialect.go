@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/catalog/catalogview"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
 	"github.com/kalamdb/kalamdb-go/internal/sql/tree"
 	"github.com/kalamdb/kalamdb-go/internal/sql/types"
@@ -135,6 +136,11 @@ func (d *dialect) isVarchar(exprs []*tree.Expr) bool {
 // integers, and two floats, without a conversion.
 func (d *dialect) promotesNullIf(value, other types.Type) bool {
 	return d.postgres && (value.IsVarchar() || (value.IsInteger() || value.Is(types.Numeric)) && (other.Is(types.Numeric) || other.IsFloat()))
+}
+
+// castsOnAssignment reports whether a column gets the result of a cast, where datum.Assign would give another value.
+func (d *dialect) castsOnAssignment(from, to types.Type) bool {
+	return d.postgres && (from.Is(types.Float4) && to.Is(types.Numeric) || from.Definition().Kind == datum.KindList && to.Is(types.Text))
 }
 
 // recurring is the type of a column of a recursive query, given that of its first rows. Later rows may be longer.

@@ -432,6 +432,9 @@ func addRecord(b *rowwrite.Batch, r arrow.RecordBatch, positions, from []int) er
 				continue
 			}
 			v := rowbatch.DatumShared(r.Column(from[i]), row, columns[from[i]].Type)
+			if columns[from[i]].Type.Element().Kind == catalog.NumericText {
+				v = asDecimals(v)
+			}
 			if err := b.Put(p, v); err != nil {
 				return err
 			}
@@ -441,4 +444,18 @@ func addRecord(b *rowwrite.Batch, r arrow.RecordBatch, positions, from []int) er
 		}
 	}
 	return nil
+}
+
+// asDecimals reads a numeric that a result carries as text, or an array of them, so that an integer column can round it.
+// A text that is no number stays as it is, and its column reports it.
+func asDecimals(v datum.Datum) datum.Datum {
+	switch v.Kind() {
+	case datum.KindList:
+		v, _ = datum.MapList(v, func(element datum.Datum) (datum.Datum, error) { return asDecimals(element), nil })
+	case datum.KindText:
+		if d, err := datum.ParseDecimal(v.AsText()); err == nil {
+			return d
+		}
+	}
+	return v
 }

@@ -109,7 +109,7 @@ func sizes(c *catalog.Column, oid uint32) []any {
 		}
 		return []any{"character_maximum_length", int(c.Modifier.Length), "character_octet_length", int(c.Modifier.Length) * letterBytes}
 	case catalog.OIDNumeric:
-		if c.Type == catalog.Numeric {
+		if c.Type == catalog.Numeric || c.Type.Kind == catalog.NumericText {
 			return []any{"numeric_precision_radix", 10}
 		}
 		return []any{"numeric_precision", int(c.Type.Precision), "numeric_precision_radix", 10, "numeric_scale", int(c.Type.Scale)}

@@ -16,6 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
+	"github.com/kalamdb/kalamdb-go/services/query/internal/bind"
 	"github.com/kalamdb/kalamdb-go/services/query/internal/sqlfront"
 )
 
@@ -49,6 +50,7 @@ func (c *call) withForms(state *catalogview.State, s sqlfront.Statement) (*call,
 	f := paramForms{sent: c.formed, values: slices.Clone(c.params), placed: make([]*catalog.Column, len(c.params))}
 	err := f.inStatement(state, c, s)
 	if err == nil {
+		f.asNumerics(sqlfront.TreeOf(s), bind.IsPostgres(state, c.namespace))
 		err = f.checkRest()
 	}
 	out := *c
@@ -57,6 +59,31 @@ func (c *call) withForms(state *catalogview.State, s sqlfront.Statement) (*call,
 		out.name = nil
 	}
 	return &out, err
+}
+
+// asNumerics keeps all digits of the numbers that stand beside no column: of those that are cast to numeric, and in the
+// PostgreSQL dialect of all. tree may be nil.
+func (f *paramForms) asNumerics(tree *ast.Tree, all bool) {
+	keep := func(i int) {
+		if i < 0 || i >= len(f.sent) || f.placed[i] != nil || f.sent[i].GetForm() != queryv1.ParamForm_PARAM_FORM_DIGITS {
+			return
+		}
+		if d, err := datum.ParseDecimal(f.sent[i].GetDigits()); err == nil { // other numbers stay floats
+			f.values[i], f.placed[i] = d, &catalog.Column{Type: catalog.Numeric}
+		}
+	}
+	for i := 0; all && i < len(f.sent); i++ {
+		keep(i)
+	}
+	if tree == nil {
+		return
+	}
+	ast.Walk(tree.Stmt, func(m proto.Message) bool {
+		if c, ok := m.(*pg.TypeCast); ok && ast.TypeSpelling(c.GetTypeName()) == "numeric" {
+			keep(int(c.GetArg().GetParamRef().GetNumber()) - 1)
+		}
+		return true
+	})
 }
 
 // inStatement places the parameters of a statement that has some.
