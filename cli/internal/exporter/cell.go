@@ -88,7 +88,11 @@ func columnOf(f arrow.Field) column {
 			layout += "+00"
 		}
 		c.append = func(dst []byte, values arrow.Array, row int) []byte {
-			return values.(*array.Timestamp).Value(row).ToTime(t.Unit).UTC().AppendFormat(dst, layout)
+			v := values.(*array.Timestamp).Value(row)
+			if word := infinity(int64(v), math.MaxInt64); word != "" {
+				return append(dst, word...)
+			}
+			return v.ToTime(t.Unit).UTC().AppendFormat(dst, layout)
 		}
 	case *arrow.Date32Type:
 		c.append = appendDate
@@ -159,7 +163,22 @@ func appendUUID(dst []byte, values arrow.Array, row int) []byte {
 }
 
 func appendDate(dst []byte, values arrow.Array, row int) []byte {
-	return values.(*array.Date32).Value(row).ToTime().AppendFormat(dst, time.DateOnly)
+	v := values.(*array.Date32).Value(row)
+	if word := infinity(int64(v), math.MaxInt32); word != "" {
+		return append(dst, word...)
+	}
+	return v.ToTime().AppendFormat(dst, time.DateOnly)
+}
+
+// infinity is the text of an infinite date or timestamp, whose value is the greatest of its type or the negative of that.
+func infinity(v, greatest int64) string {
+	switch v {
+	case greatest:
+		return "infinity"
+	case -greatest:
+		return "-infinity"
+	}
+	return ""
 }
 
 func appendTime(dst []byte, values arrow.Array, row int) []byte {

@@ -41,7 +41,7 @@ func (s *Shell) target(ctx context.Context, c copyCall) (name string, columns []
 	parts = parts[len(parts)-2:]
 	name = strings.Join(parts, ".")
 	results, err := s.Client.Run(ctx, fmt.Sprintf("SELECT column_name FROM information_schema.columns WHERE lower(table_schema) = lower(%s) AND lower(table_name) = lower(%s) ORDER BY ordinal_position",
-		Literal(parts[0]), Literal(parts[1])), s.Namespace)
+		Literal(parts[0]), Literal(parts[1])), "") // inside a database, table_schema is no namespace
 	if err != nil {
 		return "", nil, err
 	}

@@ -39,7 +39,7 @@ func (im *Importer) target(ctx context.Context, o Options, f *file) (*target, er
 		t.namespace, t.table = before, after
 	}
 	results, err := t.client.Run(ctx, fmt.Sprintf("SELECT column_name, data_type, column_default IS NULL AND is_nullable = 'YES' FROM information_schema.columns WHERE lower(table_schema) = lower(%s) AND lower(table_name) = lower(%s) ORDER BY ordinal_position",
-		literal(t.namespace), literal(t.table)), t.namespace)
+		literal(t.namespace), literal(t.table)), "") // inside a database, table_schema is no namespace
 	if err != nil {
 		return nil, err
 	}
