@@ -26,6 +26,9 @@ import (
 const (
 	stepsBase    = 32 * builtin.CheckpointSteps
 	stepsPerByte = 2
+	// statementStepsBase takes the place of stepsBase in a write, which its timeout also ends. Regular expressions are charged
+	// for their worst case, which an ordinary CHECK with a repetition such as {0,1000} reaches with 10 KB.
+	statementStepsBase = 1024 * builtin.CheckpointSteps
 	// keptRowBytesMax bounds the values of its last row that an idle instance keeps alive.
 	keptRowBytesMax = 16 << 10
 )
@@ -196,9 +199,9 @@ type instance struct {
 	reads []columnSlot
 	ids   func() int64
 	// rowBytes is the size of the current row's values, and stepsMax the count of steps at which its evaluation fails.
-	rowBytes int
-	stepsMax int64
-	check    func(steps int64) error
+	rowBytes            int
+	stepsBase, stepsMax int64
+	check               func(steps int64) error
 }
 
 // acquire returns an instance for an environment. Values that depend on no row stay cached while that is the same.
@@ -219,8 +222,8 @@ func (p *Program) acquire(env *Env) (_ *instance, err error) {
 		x.Reset()
 		x.begin(env)
 	}
-	if x.ids, x.Env.Context = env.IDs, env.Context; env.Context == nil {
-		x.Env.Context = context.Background()
+	if x.ids, x.Env.Context, x.stepsBase = env.IDs, env.Context, statementStepsBase; env.Context == nil {
+		x.Env.Context, x.stepsBase = context.Background(), stepsBase
 	}
 	if x.Env.Session = nil; env.IDs != nil {
 		x.Env.Session = x
@@ -259,7 +262,7 @@ func (x *instance) load(row RowReader) {
 		x.Frame[c.slot] = row.Column(c.id)
 		x.rowBytes += x.Frame[c.slot].Size()
 	}
-	x.stepsMax = x.Env.Steps() + stepsBase + stepsPerByte*int64(x.rowBytes)
+	x.stepsMax = x.Env.Steps() + x.stepsBase + stepsPerByte*int64(x.rowBytes)
 }
 
 func (x *instance) matches(row RowReader) (bool, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	queryv1 "github.com/kalamdb/kalamdb-go/proto/query/v1"
+	"github.com/kalamdb/kalamdb-go/services/query"
 	"github.com/kalamdb/kalamdb-go/tests/cluster"
 )
 
@@ -30,7 +31,7 @@ func TestExplainAnalyze(t *testing.T) {
 
 // In a transaction a join runs on the query node, as it does across storage nodes.
 func TestAJoinOnTheQueryNodeLooksUpBatchesOfKeys(t *testing.T) {
-	c := cluster.Start(t)
+	c := cluster.Start(t, cluster.Query(func(q *query.Config) { q.Engine = "rows" }))
 	run(t, c, root, `CREATE NAMESPACE app; CREATE USER TABLE app.people (id INT PRIMARY KEY, name TEXT);
 		CREATE USER TABLE app.msg (id INT PRIMARY KEY, author INT, body TEXT); CREATE INDEX ON app.msg (author);
 		INSERT INTO app.people SELECT i, 'person ' || i FROM generate_series(1, 9000) i;

@@ -7,6 +7,7 @@ import (
 	pg "github.com/pganalyze/pg_query_go/v6"
 
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
+	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/internal/predicate"
 	"github.com/kalamdb/kalamdb-go/internal/sql/builtin"
@@ -30,8 +31,11 @@ type RowScope struct {
 // Expr binds an expression on the rows of the table. It refuses volatile functions, because several nodes evaluate
 // the expression for the same row, and at several times.
 func (s RowScope) Expr(n *pg.Node) (*exprv1.Expr, error) {
-	if text := n.GetAConst().GetSval(); text != nil { // the caller's operator gives it its type
-		return predicate.Literal(textConst(text.GetSval()).Value.Datum), nil
+	switch c := n.GetAConst(); { // the caller's operator gives these their type
+	case c.GetIsnull():
+		return predicate.Literal(datum.Null), nil
+	case c.GetSval() != nil:
+		return predicate.Literal(datum.Text(c.GetSval().GetSval())), nil
 	}
 	// The limits of size.go bound the work, so it needs no cancellation.
 	e, err := Scalar(context.Background(), s.Input, s.Source, n, Place{Clause: s.Clause, Rows: []Row{s.Row}})

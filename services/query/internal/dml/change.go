@@ -5,6 +5,7 @@ import (
 
 	"github.com/kalamdb/kalamdb-go/internal/partition"
 	"github.com/kalamdb/kalamdb-go/internal/rowwrite"
+	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 )
 
 // change executes an UPDATE or DELETE: at the leader if it is about one partition, and otherwise here.
@@ -25,7 +26,10 @@ func (r *running) change(ctx context.Context) (*Result, error) {
 	}
 	defer leave()
 	b := rowwrite.NewBatch(r.config)
-	if r.env.Transaction != nil {
+	if r.declined { // an earlier attempt may have written this partition
+		addScope(b, scope)
+	}
+	if r.env.Transaction != nil && r.operation != storagev1.Operation_OPERATION_DELETE {
 		if err := b.CheckRows(); err != nil {
 			return nil, err
 		}
