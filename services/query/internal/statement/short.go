@@ -22,7 +22,7 @@ const (
 	// handlesMax bounds the short reads that are known, as many as there are plans.
 	handlesMax = 2048
 	// handleParamsMax is how many parameters one of them may have: their kinds are a part of its name.
-	handleParamsMax = 8
+	handleParamsMax = 32
 )
 
 // handle is a short read that has run.

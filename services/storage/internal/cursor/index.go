@@ -11,6 +11,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/internal/datum"
 	"github.com/kalamdb/kalamdb-go/internal/dberr"
 	"github.com/kalamdb/kalamdb-go/services/storage/internal/keycodec"
+	"github.com/kalamdb/kalamdb-go/services/storage/internal/rowcache"
 )
 
 // This file reads spans of an index. The entries name rows of both tiers, and have the values of the index's columns, of
@@ -178,12 +179,12 @@ func (e *entries) advance(c *Cursor) (bool, error) {
 					return false, err
 				}
 				if !cached.Full {
-					r.record(cached.Records)
+					r.record(cached.Records, rowcache.SpanBytesMax)
 				}
 			}
 		}
 		if ok, err := e.step(); err != nil {
-			r.recording, r.open = nil, false
+			r.bytesMax = 0
 			return false, err
 		} else if ok {
 			r.addEntry(c)
@@ -195,7 +196,7 @@ func (e *entries) advance(c *Cursor) (bool, error) {
 		e.current, e.left = e.left[0], e.left[1:]
 		if r.begin(c, e.current); r.cached == nil {
 			if err := e.enter(c); err != nil {
-				r.recording = nil
+				r.bytesMax = 0
 				return false, err
 			}
 		} else if err := c.env.Step(); err != nil {

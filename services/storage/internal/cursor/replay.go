@@ -13,8 +13,12 @@ import (
 // A record has three parts, each after its length: the entry's key without the partition's prefix, the entry's value,
 // and the row's version. The version is empty if the scan that recorded the entry did not fetch the row.
 
-// recordedSpansMax is how many spans an execution may add to the cache, so that no long one displaces it.
-const recordedSpansMax = 128
+const (
+	// recordedSpansMax is how many spans an execution may add to the cache, so that no long one displaces it.
+	recordedSpansMax = 128
+	// smallSpanBytes is the size up to which a span is kept when it is first read. Its copy costs less than its seek.
+	smallSpanBytes = 512
+)
 
 // replay is the state of the current span.
 type replay struct {
@@ -24,9 +28,11 @@ type replay struct {
 	left   []byte
 	// count is the number of entries that came from the cache.
 	count int
-	// recording is nil unless the span is being recorded. Its last record lacks the version if open is set.
-	recording *rowcache.Span
-	open      bool
+	// records are those of a span that is being recorded, which may have bytesMax. That is zero if none is. The last
+	// record lacks the version if open is set.
+	records  []byte
+	bytesMax int
+	open     bool
 	// recorded counts the spans of this execution.
 	recorded int
 }
@@ -59,14 +65,16 @@ func (r *replay) begin(c *Cursor, s span) {
 	if cached != nil {
 		r.cached, r.left = cached, cached.Records
 	} else if worthKeeping {
-		r.record(nil)
+		r.record(nil, rowcache.SpanBytesMax)
+	} else {
+		r.record(nil, smallSpanBytes)
 	}
 }
 
 // record starts a recording with the records that the cache already has.
-func (r *replay) record(records []byte) {
+func (r *replay) record(records []byte, bytesMax int) {
 	if r.recorded++; r.recorded <= recordedSpansMax {
-		r.recording = &rowcache.Span{Records: slices.Clone(records)}
+		r.records, r.bytesMax, r.open = append(r.records[:0], records...), bytesMax, false
 	}
 }
 
@@ -91,7 +99,7 @@ func appendPart(records, part []byte) []byte {
 func (r *replay) addEntry(c *Cursor) {
 	if e := &c.entries; r.fits(c, len(e.values)+len(e.value)) {
 		r.closeRecord()
-		r.recording.Records, r.open = appendPart(appendPart(r.recording.Records, e.values), e.value), true
+		r.records, r.open = appendPart(appendPart(r.records, e.values), e.value), true
 	}
 }
 
@@ -100,36 +108,45 @@ func (r *replay) addVersion(c *Cursor, v *keycodec.Version) {
 	if !r.fits(c, len(v.Row)) {
 		return
 	}
-	at := len(r.recording.Records)
-	records := keycodec.AppendVersion(append(r.recording.Records, 0, 0), v)
+	at := len(r.records)
+	records := keycodec.AppendVersion(append(r.records, 0, 0), v)
 	binary.LittleEndian.PutUint16(records[at:], uint16(len(records)-at-2))
-	r.recording.Records, r.open = records, false
+	r.records, r.open = records, false
 }
 
 // fits reports whether a recording has room for so many more bytes. Otherwise the recording ends.
 func (r *replay) fits(c *Cursor, bytes int) bool {
 	const headersMax = 32
-	if r.recording != nil && len(r.recording.Records)+bytes+headersMax > rowcache.SpanBytesMax {
-		r.recording.Full = true
-		r.end(c, false)
+	switch {
+	case len(r.records)+bytes+headersMax <= r.bytesMax:
+		return true
+	case r.bytesMax == rowcache.SpanBytesMax:
+		r.keep(c, &rowcache.Span{Full: true})
 	}
-	return r.recording != nil
+	r.bytesMax = 0
+	return false
 }
 
 func (r *replay) closeRecord() {
 	if r.open {
-		r.recording.Records, r.open = appendPart(r.recording.Records, nil), false
+		r.records, r.open = appendPart(r.records, nil), false
 	}
 }
 
-// end gives a recording to the cache. complete says that the span has no further entry.
+// end leaves the span. complete says that it has no further entry.
 func (r *replay) end(c *Cursor, complete bool) {
-	if r.cached, r.left = nil, nil; r.recording == nil {
-		return
+	if r.cached, r.left = nil, nil; r.bytesMax > 0 {
+		r.keep(c, &rowcache.Span{Complete: complete})
 	}
+}
+
+// keep gives the recording to the cache.
+func (r *replay) keep(c *Cursor, span *rowcache.Span) {
 	r.closeRecord()
+	span.Records, r.bytesMax = slices.Clone(r.records), 0
+	if cap(r.records) > 2*smallSpanBytes { // an idle cursor keeps little memory
+		r.records = nil
+	}
 	p := c.partition
-	r.recording.Records, r.recording.Complete = slices.Clone(r.recording.Records), complete
-	p.view.cache.PutSpan(r.key, r.recording, p.view.shards[p.shard].stamp)
-	r.recording = nil
+	p.view.cache.PutSpan(r.key, span, p.view.shards[p.shard].stamp)
 }

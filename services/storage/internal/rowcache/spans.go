@@ -42,7 +42,7 @@ type spanStripe struct {
 }
 
 // GetSpan returns a span as a snapshot has it. Without one, worthKeeping says whether the same span was missed recently
-// and has not changed since. Spans that are read once, or written as often as read, are then never copied.
+// and has not changed since. Large spans that are read once, or written as often as read, need then never be copied.
 func (c *Cache) GetSpan(key SpanKey, at Stamp) (span *Span, worthKeeping bool) {
 	if c == nil || at.writes == nil {
 		return nil, false
@@ -65,7 +65,7 @@ func (c *Cache) GetSpan(key SpanKey, at Stamp) (span *Span, worthKeeping bool) {
 // PutSpan remembers a span of a snapshot, and evicts others at random if there is no room.
 func (c *Cache) PutSpan(key SpanKey, span *Span, at Stamp) {
 	size := len(key.Name) + span.size()
-	if size > c.spanBytesMax {
+	if at.writes == nil || size > c.spanBytesMax {
 		return
 	}
 	span.ended = at.ended
