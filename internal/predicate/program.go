@@ -18,7 +18,7 @@ import (
 	exprv1 "github.com/kalamdb/kalamdb-go/proto/expr/v1"
 )
 
-// This file runs an expression with package eval. It adds what a filter outside a query lacks: concurrent use, and
+// This file runs an expression with package eval. A filter outside a query also needs concurrent use, and
 // limits for each row.
 
 // A shard's leader and a live node evaluate these expressions for many accounts in one loop, where no statement timeout
@@ -246,7 +246,7 @@ func (x *instance) begin(env *Env) {
 // NextID implements idfn.Generator.
 func (x *instance) NextID() int64 { return x.ids() }
 
-// release keeps an instance for the next row, unless it holds much memory, which nobody would be charged for.
+// release keeps an instance for the next row, unless it holds much memory, for which no statement would be charged.
 func (p *Program) release(x *instance) {
 	switch {
 	case x.Env.Budget.Pooled() || x.rowBytes > keptRowBytesMax:

@@ -225,7 +225,7 @@ func (b *Batch) appendEncoded(p *Part, to origin, encoded []byte) error {
 	return b.count(p, to, len(encoded))
 }
 
-// leave notes that Row is what is stored as version seq. Storage never receives the row, so it is checked here.
+// leave notes that Row equals the stored version seq. Storage never receives the row, so it is checked here.
 func (b *Batch) leave(seq uint64) (err error) {
 	if b.unchangedChecks == nil {
 		policies := b.Checks

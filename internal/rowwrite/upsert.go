@@ -44,7 +44,7 @@ type upsert struct {
 	name           []byte
 }
 
-// Upsert adds to a batch what becomes of the proposed rows, in their order.
+// Upsert adds to a batch the inserts and updates for the proposed rows, in their order.
 func (s *Statement) Upsert(b *Batch, proposed [][]byte, lookup Lookup) error {
 	if err := s.OpenRow(); err != nil {
 		return err

@@ -3,9 +3,10 @@ package storage
 import (
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/kalamdb/kalamdb-go/internal/catalog"
 	"github.com/kalamdb/kalamdb-go/internal/datum"
-	"github.com/kalamdb/kalamdb-go/internal/rowcodec"
 	catalogv1 "github.com/kalamdb/kalamdb-go/proto/catalog/v1"
 	storagev1 "github.com/kalamdb/kalamdb-go/proto/storage/v1"
 )
@@ -28,15 +29,10 @@ func TestABackfillOutlivesTheNode(t *testing.T) {
 	value := func(id int) datum.Datum {
 		t.Helper()
 		now, _ := r.node.catalog.Table(table.ID)
-		resp, err := r.storage.GetRow(t.Context(), r.rowRequest(now, "ann", id))
-		if err != nil {
-			t.Fatal(err)
+		if u := r.read(now, "ann")[id].body; u != array.NullValueStr {
+			return datum.Text(u)
 		}
-		row := rowcodec.NewRow(now)
-		if err := rowcodec.DecodeStored(resp.GetRow(), now, &row); err != nil {
-			t.Fatal(err)
-		}
-		return row.Values[2]
+		return datum.Null
 	}
 	now, _ := r.node.catalog.Table(table.ID)
 	update := r.insertion(now, "ann", 2)

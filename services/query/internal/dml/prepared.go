@@ -78,7 +78,7 @@ type prepared struct {
 	byKey bool
 }
 
-// circumstances are what a plan depends on besides its tables and parameters.
+// circumstances are the inputs of a plan besides its tables and parameters.
 type circumstances struct {
 	namespace        string
 	declared, staged bool

@@ -116,7 +116,7 @@ func (r *running) compute(ctx context.Context, b *rowwrite.Batch, short bool, ru
 var verbs = [...]string{storagev1.Operation_OPERATION_INSERT: "Inserted", storagev1.Operation_OPERATION_UPDATE: "Updated",
 	storagev1.Operation_OPERATION_DELETE: "Deleted"}
 
-// Description is what is known of a statement before it runs.
+// Description has the types of a statement, which are known before it runs.
 type Description struct {
 	// Returning is the schema of the rows of RETURNING; nil without the clause.
 	Returning *arrow.Schema

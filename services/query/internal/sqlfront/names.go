@@ -16,7 +16,7 @@ import (
 	"github.com/kalamdb/kalamdb-go/services/query/internal/ast"
 )
 
-// NameKind says what a name refers to.
+// NameKind is the kind of object that a name refers to.
 type NameKind uint8
 
 // The kinds of names.
