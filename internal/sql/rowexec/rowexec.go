@@ -2,6 +2,8 @@
 //
 // Every loop counts its steps in the builtin.Env, which is how a statement is cancelled, and every buffer is charged to
 // the statement's budget before it grows. An operator that exceeds the budget fails; nothing spills to disk.
+//
+// It is one package because each operator is a file, and all share the frame and the stores of their execution.
 package rowexec
 
 import (

@@ -41,7 +41,7 @@ func TestActions(t *testing.T) {
 		ShowCatalog: "--++++-", ShowUsers: "----++-", ReadInformationSchema: "--++++-", Subscribe: "--++++-",
 		ExecuteAs: "--++++-", AcrossUsers: "---+++-", ManageCluster: "----++-",
 		FlushTables: "---+++-", KillJob: "----++-", ManageStorages: "----++-", UseStorage: "---+++-", ManageBackups: "----++-",
-		ManageTopics: "----++-", ConsumeTopics: "---+++-", ManageViews: "----++-",
+		ManageTopics: "----++-", ConsumeTopics: "---+++-", ManageViews: "----++-", ManageTypes: "--++++-",
 		DefineAnywhere: "---+++-", AlterOthersValues: "---+++-", AlterOthersValues + 1: "-------",
 	}
 	for a, w := range want {
