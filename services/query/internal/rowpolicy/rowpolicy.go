@@ -97,14 +97,6 @@ type Writes struct {
 	Checks []*storagev1.RowCheck
 }
 
-// Allows reports whether the statement may change a row that is there.
-func (w *Writes) Allows(env *predicate.Env, row predicate.RowReader) (bool, error) {
-	if w.Using == nil {
-		return true, nil
-	}
-	return w.Using.Matches(env, row)
-}
-
 // Writes returns what the policies let the caller write to t by a command: INSERT, UPDATE or DELETE. reads says that the statement needs to see its new rows, as
 // with RETURNING and always with UPDATE: then they must be rows that the caller sees.
 func (r *Rules) Writes(ctx context.Context, c Caller, t *catalog.Table, command catalog.PolicyCommand, reads bool) (w Writes, err error) {

@@ -271,26 +271,3 @@ func (r *reader) showPolicies(src Source) (Statement, error) {
 	}
 	return r.end(s)
 }
-
-// PolicyText is the statement that makes a policy.
-func PolicyText(t *catalog.Table, p *catalog.Policy) string {
-	var b strings.Builder
-	b.WriteString("CREATE POLICY " + QuoteName(p.Name) + " ON " + QuoteName(t.ShownNamespace()) + "." + QuoteName(t.ShownName()))
-	if p.Restrictive {
-		b.WriteString(" AS RESTRICTIVE")
-	}
-	if p.Command != catalog.PolicyAll {
-		b.WriteString(" FOR " + p.Command.String())
-	}
-	for i, role := range p.Roles {
-		b.WriteString(map[bool]string{true: " TO ", false: ", "}[i == 0] + QuoteName(role))
-	}
-	using, check := PolicyConditions(t, p)
-	if using != "" {
-		b.WriteString(" USING (" + using + ")")
-	}
-	if check != "" {
-		b.WriteString(" WITH CHECK (" + check + ")")
-	}
-	return b.String()
-}

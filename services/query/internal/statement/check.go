@@ -245,5 +245,3 @@ func qualify(c call, name ast.Name) string {
 	}
 	return c.namespace
 }
-
-func fold(name string) string { return catalog.FoldName(name) }
