@@ -313,7 +313,7 @@ export class Kalam {
     if (this.#host) return this.#host
     const socket: SocketClass | undefined = this.#options.WebSocket ?? defaultSocket()
     if (!socket) {
-      throw new KalamError('NO_WEBSOCKET', "Live queries need a WebSocket, and this runtime has none. Pass one, for example from the package ws: new Kalam({ …, WebSocket })")
+      throw new KalamError('NO_WEBSOCKET', 'Live queries need a WebSocket. Pass the option WebSocket, for example from the package ws')
     }
     const { pingInterval = 5000, maxRetryDelay = 15_000, types, tabs } = this.#options
     const own = new Link({ ...this.#http, socket, login: this.#login, pingInterval, maxRetryDelay, connected: () => { this.#hurry() } })

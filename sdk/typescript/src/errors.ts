@@ -1,22 +1,23 @@
 /** What went wrong, as the server said it. Codes of this package are NETWORK, TIMEOUT, CLOSED, LOGGED_OUT, LAGGED, OUTBOX_FULL, STOPPED, INVALID_PARAMETER, UNSUPPORTED, NO_TOKEN and NO_WEBSOCKET. */
 export class KalamError extends Error {
   override readonly name = 'KalamError'
-  readonly code: string
+  // The constructor sets these fields. "declare" keeps a second list of them out of the bundle.
+  declare readonly code: string
   /** PostgreSQL's code of the error, such as 23505 for a key that is taken and 40001 for a conflict. */
-  readonly sqlstate: string | undefined
+  declare readonly sqlstate: string | undefined
   /** What is wrong, more exactly than code says it: Conflict, UniqueViolation, TableNotFound. */
-  readonly reason: string | undefined
+  declare readonly reason: string | undefined
   /** The status of the HTTP answer, if there was one. */
-  readonly status: number | undefined
+  declare readonly status: number | undefined
   /** Where in the SQL text the fault is; both count from 1. */
-  readonly line: number | undefined
-  readonly column: number | undefined
+  declare readonly line: number | undefined
+  declare readonly column: number | undefined
   /** The same place as a number of characters from the text's beginning, which is 1. */
-  readonly position: number | undefined
+  declare readonly position: number | undefined
   /** Whether the same call may succeed later. */
-  readonly retryable: boolean
+  declare readonly retryable: boolean
   /** How many milliseconds to wait before that. */
-  readonly retryAfter: number | undefined
+  declare readonly retryAfter: number | undefined
 
   constructor(code: string, message: string, more: ErrorDetails = {}) {
     super(message, more.cause === undefined ? undefined : { cause: more.cause })

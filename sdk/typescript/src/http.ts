@@ -42,7 +42,7 @@ export async function request(http: Http, path: string, token: string | undefine
   let response: Response
   let text: string
   try {
-    response = await (http.fetch ?? fetch)(http.url + path, { method: body === undefined ? 'GET' : 'POST', headers, signal, ...(body === undefined ? {} : { body }) })
+    response = await (http.fetch ?? fetch)(http.url + path, { method: body === undefined ? 'GET' : 'POST', headers, signal, body: body ?? null })
     text = await response.text()
   } catch (cause) {
     signal.throwIfAborted()

@@ -44,43 +44,33 @@ function digits(a: string, b: string): number {
   return Number(a) - Number(b) || sign * (a.length - b.length || (a < b ? -1 : Number(a > b)))
 }
 
-function compareCells(a: unknown, b: unknown, numeric: boolean): number {
-  if (typeof a === 'string' && typeof b === 'string') return numeric ? digits(a, b) : a < b ? -1 : Number(a > b)
-  return Number(a) - Number(b)
-}
+type Order = (a: unknown, b: unknown) => number
 
-/** Returns the order of a column's cells that are not null. Arrays are compared element by element, with null last. */
-function orderOf(column: Column): (a: unknown, b: unknown) => number {
+/** Returns the order of a column's cells, with null last. Arrays are compared element by element. */
+function orderOf(column: Column): Order {
+  const { labels } = column
   const element = elementOf(column)
-  if (element) {
-    const compare = orderOf(element)
-    return (a, b) => {
+  const each = element && orderOf(element)
+  const numeric = ['BigInt', 'Decimal', 'Numeric'].includes(typeName(column))
+  return (a, b) => {
+    if (a === null || b === null) return Number(a === null) - Number(b === null)
+    if (each) {
       const [x, y] = [a as Cells, b as Cells]
-      for (let i = 0; i < x.length && i < y.length; i++) {
-        const order = x[i] === null || y[i] === null ? Number(x[i] === null) - Number(y[i] === null) : compare(x[i], y[i])
-        if (order) return order
-      }
-      return x.length - y.length
+      return x.slice(0, y.length).map((cell, i) => each(cell, y[i])).find(Boolean) ?? x.length - y.length
     }
+    if (typeof a !== 'string' || typeof b !== 'string') return Number(a) - Number(b)
+    return labels ? labels.indexOf(a) - labels.indexOf(b) : numeric ? digits(a, b) : a < b ? -1 : Number(a > b)
   }
-  if (column.labels) {
-    const ranks = new Map<unknown, number>(column.labels.map((label, i) => [label, i]))
-    return (a, b) => (ranks.get(a) ?? ranks.size) - (ranks.get(b) ?? ranks.size)
-  }
-  const type = typeName(column)
-  return (a, b) => compareCells(a, b, ['BigInt', 'Decimal', 'Numeric'].includes(type))
 }
 
 /** Returns the order of rows: that of the query, and then that of the key. */
 export function comparison(columns: readonly Column[], terms: readonly Term[], keys: readonly number[]): Compare {
-  const list = terms.map(term => {
-    const same = (c: Column) => c.name === term.name || c.name.toLowerCase() === term.name.toLowerCase()
-    const at = /^\d+$/.test(term.name) ? Number(term.name) - 1 : columns.findIndex(same)
-    if (!columns[at]) throw new KalamError('UNSUPPORTED', `A live query must select the column ${term.name} to be ordered by it`)
-    return { at, ...term }
-  })
-  for (const at of keys) list.push({ at, name: '', descending: false, nullsFirst: false })
-  const by = list.map(term => ({ ...term, compare: orderOf(columns[term.at] as Column) }))
+  const position = ({ name }: Term) => {
+    const at = /^\d+$/.test(name) ? Number(name) - 1 : columns.findIndex(c => c.name.toLowerCase() === name.toLowerCase())
+    if (!columns[at]) throw new KalamError('UNSUPPORTED', `A live query must select the column ${name} to be ordered by it`)
+    return at
+  }
+  const by = [...terms.map(position), ...keys].map((at, i) => ({ at, ...terms[i], compare: orderOf(columns[at] as Column) }))
   return (a, b) => {
     for (const { at, descending, nullsFirst, compare } of by) {
       const x = a[at]

@@ -20,8 +20,10 @@ export const typeName = (column: Column): string =>
   typeof column.data_type === 'string' ? column.data_type : (Object.keys(column.data_type)[0] ?? '')
 
 /** Returns the column of an array's elements, and undefined for any other column. */
-export const elementOf = (column: Column): Column | undefined =>
-  typeof column.data_type === 'object' && 'Array' in column.data_type ? { ...column, data_type: column.data_type['Array'] as Column['data_type'] } : undefined
+export function elementOf(column: Column): Column | undefined {
+  const type = (column.data_type as { Array?: Record<string, unknown> }).Array
+  return type && { ...column, data_type: type }
+}
 
 const day = 86_400_000
 
