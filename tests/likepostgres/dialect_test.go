@@ -74,7 +74,12 @@ func exactCell(oid uint32, value []byte) string {
 // TestDialectConversations compares with results that PostgreSQL gave, in the text and in the binary format. The first row
 // of each result has its command tag, and the names and OIDs of its columns. With -rewrite, PostgreSQL must be installed, and gives the results.
 func TestDialectConversations(t *testing.T) {
-	ours := startDatabase(t, "auto")
+	for _, engine := range []string{"auto", "duckdb"} {
+		t.Run(engine, func(t *testing.T) { runDialectConversations(t, startDatabase(t, engine)) })
+	}
+}
+
+func runDialectConversations(t *testing.T, ours *database) {
 	var theirs *postgres
 	whole := t
 	datadriven.RunTest(t, filepath.Join("testdata", "dialect.txt"), func(t *testing.T, d *datadriven.TestData) string {

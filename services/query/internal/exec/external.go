@@ -142,7 +142,11 @@ func (c *externalCursor) Next(frame []datum.Datum) (bool, error) {
 func (x *localExecution) engineTable(scan *analytic.Scan, request *tableScan) engine.Table {
 	t := engine.Table{Countable: true, Signature: fmt.Sprintf("%d.%d", request.Table.ID, request.Table.SchemaVersion)}
 	for _, c := range scan.Columns {
-		t.Columns = append(t.Columns, engine.Column{Name: analytic.ColumnName(c), Type: c.Type})
+		stored := c.Type
+		if stored.Kind.Derived() { // DuckDB knows only the kind in which such values are encoded
+			stored = catalog.Type{Kind: stored.Kind.Physical()}
+		}
+		t.Columns = append(t.Columns, engine.Column{Name: analytic.ColumnName(c), Type: stored})
 	}
 	runner, state, env, reads := x.runner, x.state, x.env, x.reads
 	t.Open = func(ctx context.Context, columns []int) (engine.Reader, error) {
