@@ -83,6 +83,7 @@ func TestExports(t *testing.T) {
 	run(t, c, "root", "CREATE USER TABLE app.kinds "+columns)
 	run(t, c, "alice", `INSERT INTO app.kinds VALUES (1, '=1+1', 1.50, '2025-12-31 23:59:59.5', '2025-12-31 23:59:59+02', true, '{"a": [1.50]}', '\x00ff', '00010203-0405-0607-0809-0a0b0c0d0e0f', 0.1, '2025-12-31', '12:30', '[0.1,-2]'),
 		(2, '', NULL, NULL, NULL, false, '{"x": null}', '', NULL, 1e300, NULL, NULL, NULL), (3, E'two\nlines, "quoted"\t', -1, NULL, NULL, NULL, NULL, '"a text"', NULL, NULL, NULL, NULL, NULL)`)
+	run(t, c, "alice", `INSERT INTO app.kinds (id, at, zoned, day) VALUES (4, 'infinity', '-infinity', 'infinity'), (5, '-infinity', 'infinity', '-infinity')`)
 	kalam := func(args ...string) string {
 		t.Helper()
 		cmd := command(t, url)

@@ -10,6 +10,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/google/uuid"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/infinity"
 )
 
 // Keys and values of a field's metadata by which the server tells what Arrow's types do not.
@@ -89,7 +91,7 @@ func columnOf(f arrow.Field) column {
 		}
 		c.append = func(dst []byte, values arrow.Array, row int) []byte {
 			v := values.(*array.Timestamp).Value(row)
-			if word := infinity(int64(v), math.MaxInt64); word != "" {
+			if word := infinity.Format(int64(v), infinity.Timestamp); word != "" {
 				return append(dst, word...)
 			}
 			return v.ToTime(t.Unit).UTC().AppendFormat(dst, layout)
@@ -164,21 +166,10 @@ func appendUUID(dst []byte, values arrow.Array, row int) []byte {
 
 func appendDate(dst []byte, values arrow.Array, row int) []byte {
 	v := values.(*array.Date32).Value(row)
-	if word := infinity(int64(v), math.MaxInt32); word != "" {
+	if word := infinity.Format(int64(v), infinity.Date); word != "" {
 		return append(dst, word...)
 	}
 	return v.ToTime().AppendFormat(dst, time.DateOnly)
-}
-
-// infinity is the text of an infinite date or timestamp, whose value is the greatest of its type or the negative of that.
-func infinity(v, greatest int64) string {
-	switch v {
-	case greatest:
-		return "infinity"
-	case -greatest:
-		return "-infinity"
-	}
-	return ""
 }
 
 func appendTime(dst []byte, values arrow.Array, row int) []byte {

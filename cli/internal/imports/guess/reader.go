@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
+	"github.com/kalamdb/kalamdb-go/cli/internal/infinity"
 )
 
 // Class is the form in which values of a column are handed on.
@@ -253,6 +254,9 @@ func (r *Reader) moment(v table.Value) (int64, bool) {
 	if !ok && !r.Guessed && !isYear(v.Text) {
 		m, ok = counted(v.Text)
 	}
+	if !ok && r.Class != Clock {
+		return infinity.Parse(v.Text, r.infinite())
+	}
 	if !ok {
 		return 0, false
 	}
@@ -263,6 +267,14 @@ func (r *Reader) moment(v table.Value) (int64, bool) {
 		return m.micros, m.timed && !m.dated
 	}
 	return m.days*microsPerDay + m.micros, m.dated
+}
+
+// infinite is the value of 'infinity' in a date or timestamp column.
+func (r *Reader) infinite() int64 {
+	if r.Class == Date {
+		return infinity.Date
+	}
+	return infinity.Timestamp
 }
 
 // isYear reports whether a text is one year, and not a day that a spreadsheet has counted.

@@ -1,11 +1,14 @@
 package guess
 
 import (
+	"cmp"
 	"encoding/hex"
 	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/kalamdb/kalamdb-go/cli/internal/infinity"
 )
 
 // Show writes a cell as SQL results show it.
@@ -24,9 +27,9 @@ func (r *Reader) Show(c Cell) string {
 	case Bool:
 		return strconv.FormatBool(c.Int != 0)
 	case Date:
-		return day(c.Int).Format(time.DateOnly)
+		return cmp.Or(infinity.Format(c.Int, infinity.Date), day(c.Int).Format(time.DateOnly))
 	case Timestamp:
-		return time.UnixMicro(c.Int).UTC().Format("2006-01-02 15:04:05.999999")
+		return cmp.Or(infinity.Format(c.Int, infinity.Timestamp), time.UnixMicro(c.Int).UTC().Format("2006-01-02 15:04:05.999999"))
 	case Clock:
 		return time.UnixMicro(c.Int).UTC().Format("15:04:05.999999")
 	case Bytes:

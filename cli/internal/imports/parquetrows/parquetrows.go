@@ -2,6 +2,7 @@
 package parquetrows
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
+	"github.com/kalamdb/kalamdb-go/cli/internal/infinity"
 )
 
 // rowsAtOnce are decoded together.
@@ -282,8 +284,13 @@ func value(v parquet.Value, t parquet.Type) table.Value {
 	case *format.DecimalType:
 		return of(table.Number, decimal(v, int(l.Scale)))
 	case *format.DateType:
-		return of(table.Time, time.Unix(int64(v.Int32())*24*60*60, 0).UTC().Format(time.DateOnly))
+		days := int64(v.Int32())
+		return of(table.Time, cmp.Or(infinity.Format(days, infinity.Date), time.Unix(days*24*60*60, 0).UTC().Format(time.DateOnly)))
 	case *format.TimestampType:
+		_, nanos := l.Unit.Value.(*format.NanoSeconds) // their greatest value is a date in 2262, which pandas writes
+		if word := infinity.Format(v.Int64(), infinity.Timestamp); word != "" && !nanos {
+			return of(table.Time, word)
+		}
 		return of(table.Time, since(v.Int64(), l.Unit).Format("2006-01-02T15:04:05.999999"))
 	case *format.TimeType:
 		n := v.Int64()
