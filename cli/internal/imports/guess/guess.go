@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/kalamdb/kalamdb-go/cli/internal/imports/table"
+	"github.com/kalamdb/kalamdb-go/cli/internal/infinity"
 )
 
 // Options settle what a file leaves open.
@@ -107,9 +108,13 @@ func Guess(columns []*Column, o Options, place func(line int) string) ([]*Reader
 	return out, append(notes, years...), err
 }
 
-// each calls f for the values that are there, until it returns false.
+// each calls f for the values that are there, until it returns false. It skips infinite dates, which fit every date format.
 func (c *Column) each(f func(i int, v table.Value) bool) bool {
+	class := ReaderFor(c.Type).Class
 	for i, v := range c.Values {
+		if _, infinite := infinity.Parse(v.Text, infinity.Date); infinite && (class == Date || class == Timestamp) {
+			continue
+		}
 		if v.Kind != table.Null && (v.Kind != table.Spelled || !Missing(v.Text)) && !f(i, v) {
 			return false
 		}
